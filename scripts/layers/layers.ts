@@ -31,7 +31,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["locks/leases", "index/redis"],
   // All of `storage/` decides from the volume alone, never from Redis or a lease (I3, I8).
   ["storage/recovery", "redis"],
-  ["storage/checkpoint"],
+  ["storage/checkpoint", "scheduler"],
   ["storage/protocol"],
   ["storage/journal", "storage/objects"],
   ["volume", "access"],

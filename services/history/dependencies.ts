@@ -1,4 +1,5 @@
 import type { FilePath } from "../model/path.js";
+import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Checkpointer } from "../storage/checkpoint/checkpointer.js";
 import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../storage/journal/journals.js";
@@ -41,6 +42,7 @@ export interface HistoryDependencies {
   readonly limits: HistoryLimits;
   readonly reserve: Reserve;
   readonly time: TrustedTime;
+  readonly scheduler: Scheduler;
   /** A barrier has not passed for a long time; undefined once one has. */
   barrierHeld(error: Error | undefined): void;
   /** Asks the other replicas to look for a barrier now, and not at their next heartbeat. It may not reach them. */

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   ArgumentInvalidError,
   BackupVersionError,
@@ -10,69 +9,40 @@ import type { Snapshot } from "../model/snapshot.js";
 import { tightHeap } from "../model/tight-heap.js";
 import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to-2.js";
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
+import { Upgrades } from "../old-formats/upgrades.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
+import { isOnDuty } from "../scheduler/duty.js";
+import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import type { CopyOf } from "./compaction/rewrite.js";
-import { Barrier } from "./coordination/barrier.js";
-import { isOldest, olderMember } from "./coordination/members.js";
+import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
-import { Deferral } from "./deferral.js";
 import type { FetchPack, HistoryDependencies } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";
 import type { Counts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import type { Policy } from "./manifest/policy.js";
 import type { Packs } from "./packs/packs.js";
+import { prune, type Retained, type RetentionRequest, retained } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { BackgroundRetention } from "./retention/background.js";
 import { isCarried } from "./retention/carried-policies.js";
-import { livesOn } from "./retention/move-links.js";
-import type { RetentionPlan } from "./retention/plan.js";
-import { Removals, type RemovedRun } from "./retention/removals.js";
+import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
-import { type Aside, Turns } from "./turns.js";
 import { type Usage, usageOf } from "./usage.js";
 
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
 const PINS_MAX = 10_000;
-/** While retirement or retention is behind, the next run follows after so many heartbeats: the time to note a barrier. */
-const BEHIND_BEATS = 5;
 /** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
 const PURGE_WAIT_FACTOR = 3;
 
-export interface RetentionRequest {
-  /** The file or tree; "" is the whole volume. */
-  readonly path: FilePath | "";
-  readonly dryRun: boolean;
-  /** For a dry run: policies to try in the place of the volume's. */
-  readonly policies?: readonly Policy[] | undefined;
-  /** Agrees that the clock is right after a jump. A dry run only supposes it. */
-  readonly trustsClock?: boolean;
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface Retained {
-  readonly revisionsSeen: number;
-  readonly revisionsRemoved: number;
-  readonly pathsForgotten: number;
-  /** The sizes of the removed revisions, added up. */
-  readonly bytesRemoved: number;
-  /** By how much the packs have shrunk; 0 in a dry run. */
-  readonly bytesFreed: number;
-  /** Runs of consecutive revisions, by path and oldest first. */
-  readonly removed: readonly RemovedRun[];
-  /** There were more runs than `removed` lists. */
-  readonly isCut: boolean;
-}
-
 /** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
 export class History {
-  readonly deferral = new Deferral();
   readonly manifests: Manifests;
   readonly packs: Packs;
   readonly barrier: Barrier;
@@ -80,26 +50,22 @@ export class History {
   readonly snapshotting: Snapshots;
   /** Set where there is a mirror. */
   fetchPack: FetchPack | undefined;
-  private readonly turns = new Turns();
+  private readonly upgrades: Upgrades;
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, Counts>();
-  /** By the monotonic clock: when an older version was last seen, or this replica began. */
-  private readonly olderMs = { 2: performance.now(), 3: performance.now() };
-  private readonly retention = new BackgroundRetention({
-    isWaiting: () => this.turns.size > 1,
-    isRepeating: () => this.snapshotting.instants.isRepeating,
-  });
+  private readonly retention = new BackgroundRetention();
 
   constructor(private readonly dependencies: HistoryDependencies) {
     ({ manifests: this.manifests, packs: this.packs } = dependencies.archive);
     this.barrier = new Barrier(dependencies);
     this.retirement = new Retirement(dependencies, this.barrier);
+    this.upgrades = new Upgrades(dependencies);
     this.snapshotting = new Snapshots(dependencies, this.barrier, {
       upgrade: (signal) => this.upgrade(signal),
       compact: async (signal) => {
         // It packs the large files of the capture before it.
         using _tight = tightHeap();
-        await this.maintain(signal, (run) => run.compact());
+        await this.pack(signal);
       },
     });
   }
@@ -194,9 +160,9 @@ export class History {
 
   /** Packs all that is resolved, and merges packs. Removes no revision. */
   compact({ mergeAll = false, signal }: { mergeAll?: boolean; signal?: AbortSignal } = {}): Promise<void> {
-    return this.maintain(signal, async (run) => {
+    return this.maintain("packing and merging", signal, async (run) => {
       await this.barrier.seal();
-      await this.pack(run, signal);
+      await this.packAndRetire(run, signal);
       await run.withRetries(() => run.shrink(undefined, mergeAll));
       if (mergeAll) await run.withRetries(() => run.tendTables(true));
     });
@@ -210,73 +176,45 @@ export class History {
     acceptsLoss?: boolean;
     signal?: AbortSignal | undefined;
   } = {}): Promise<void> {
-    return this.maintain(signal, (run) => run.buildHeads(acceptsLoss));
+    return this.maintain("repair of the store", signal, (run) => run.buildHeads(acceptsLoss));
   }
 
   /**
-   * Packs what other replicas have changed since their checkpoints, so that a prune sees it. A failure only warns: a
-   * prune must still empty a full volume, and work beside a replica that hangs.
+   * Packs what other replicas have changed since their checkpoints, so that a prune sees it. Returns why that has failed:
+   * a prune must still empty a full volume, and work beside a replica that hangs.
    */
-  async catchUp(signal: AbortSignal): Promise<void> {
+  async catchUp(signal: AbortSignal): Promise<string | undefined> {
     const { volume, batons, warn } = this.dependencies;
-    if (!batons.cold.isOn || (await membersOf(volume)).length < 2) return;
-    await this.settle(signal).catch((error: unknown) => {
+    if (!batons.cold.isOn || (await membersOf(volume)).length < 2) return undefined;
+    try {
+      return void (await this.settle(signal));
+    } catch (error) {
       signal.throwIfAborted();
       warn("a prune goes on without the latest changes of other replicas", error);
-    });
+      return error instanceof BarrierHeldError
+        ? `The replica ${error.incarnation} has not handed over its latest changes.`
+        : "The latest changes of other replicas could not be packed.";
+    }
   }
 
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
-  async applyRetention({ path, dryRun, policies, trustsClock, signal }: RetentionRequest): Promise<Retained> {
+  async applyRetention(request: RetentionRequest): Promise<Retained> {
+    const { dependencies } = this;
+    const { dryRun, policies, trustsClock, signal } = request;
     // A look must not upgrade the volume, which cannot be undone.
-    if (dryRun && (await openFormat(this.dependencies.volume)).version === 1) {
+    if (dryRun && (await openFormat(dependencies.volume)).version === 1) {
       if (!policies) return retained(0, new Removals(), 0);
       const problem =
         "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
       throw new ArgumentInvalidError({ field: "policies", problem });
     }
-    const { time } = this.dependencies;
-    if (trustsClock && !dryRun) await time.look(true);
-    return await this.maintain(signal, async (run) => {
-      if (!dryRun)
-        run.mayExpire(path, async () => {
-          const plan = await run.plan(path);
-          await run.survey(plan);
-          await run.shrink(plan, true);
-          await run.forget(path);
-        });
-      await this.barrier.seal();
-      await this.pack(run, signal);
-      // On a full volume, the rest of retention may make the room that forgetting lacks.
-      const [forgotten] = await Promise.allSettled([dryRun || run.forget(path)]);
-      const done = await run.withRetries(async () => {
-        const plan = await run.plan(path, dryRun ? policies : undefined, trustsClock && dryRun ? time.heldMs : 0);
-        const found = new Removals();
-        const lapsed = dryRun ? await run.under(plan.manifest, this.findLapsed(plan, found)) : undefined;
-        await run.survey(plan, lapsed && ((change) => lapsed.has(change.path) || found.add(change)));
-        const seen = plan.revisionsSeen + run.removed.revisions;
-        if (dryRun) return retained(seen, found, 0);
-        await run.shrink(plan, true);
-        if (path === "") await run.tendTables(true);
-        return retained(seen, run.removed, run.bytesFreed);
-      });
-      if (forgotten.status === "rejected") throw forgotten.reason;
-      return done;
-    });
-  }
-
-  /** For a dry run: adds all revisions of the deleted paths whose time is over, and returns those paths. */
-  private async findLapsed(plan: RetentionPlan, found: Removals): Promise<ReadonlySet<FilePath>> {
-    const { manifest, tree } = plan;
-    const paths = new Set<FilePath>();
-    if (forgetsAny(manifest.policies))
-      for await (const head of this.dependencies.archive.tables.within(manifest, tree)) {
-        const changes = await plan.lapsedChangesOf(head);
-        if (!changes || (await livesOn(this.dependencies, head))) continue;
-        paths.add(head.path);
-        found.addPaths(changes);
-      }
-    return paths;
+    if (trustsClock && !dryRun) await dependencies.time.look(true);
+    return await this.maintain("prune", signal, (run) =>
+      prune(dependencies, run, request, async () => {
+        await this.barrier.seal();
+        await this.packAndRetire(run, signal);
+      }),
+    );
   }
 
   /** Removes revisions from every file of the store, or only says what that would do. */
@@ -291,14 +229,14 @@ export class History {
       throw new ArgumentInvalidError({ field: "dry_run", problem });
     }
     if (!dryRun) await this.upgrade(signal);
-    return await this.maintain(signal, async (run, aside) => {
+    return await this.maintain("purge", signal, async (run) => {
       const settle = async (): Promise<void> => {
-        if (batons.cold.isOn) return await aside(() => this.settle(signal));
+        if (batons.cold.isOn) return await this.settle(signal);
         // Older versions refuse a manifest with a barrier.
         await this.barrier.seal();
         await run.compact();
       };
-      const retire = (hashes: readonly PathHash[]) => aside(() => this.retire(hashes, signal));
+      const retire = (hashes: readonly PathHash[]) => this.retire(hashes, signal);
       const purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
@@ -306,7 +244,7 @@ export class History {
 
   /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError if it would only lose records. */
   repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
-    return this.maintain(signal, (run) =>
+    return this.maintain("repair of the store", signal, (run) =>
       run.withRetries(
         () => run.repack(name, copyOf),
         (error) => error,
@@ -314,39 +252,19 @@ export class History {
     );
   }
 
-  /** Tends the history every `compactMs` until `signal` is aborted. Never rejects. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        const { compactMs, heartbeatMs } = this.dependencies.limits;
-        const isBehind = this.retirement.isBehind || this.retention.isBehind;
-        await sleep(isBehind ? Math.min(compactMs, BEHIND_BEATS * heartbeatMs) : compactMs, undefined, {
-          signal,
-          ref: false,
-        });
-        await this.deferral.passed(heartbeatMs, signal);
-        await this.tend(signal);
-      } catch (error) {
-        if (!signal.aborted) this.dependencies.warn("compaction failed; it is tried again", error);
-      }
-    }
-  }
-
-  /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
-  async tend(signal?: AbortSignal): Promise<void> {
-    const { volume, incarnation, archive, limits } = this.dependencies;
-    this.retention.isBehind = false;
-    if (!(await this.manifests.current()).name && !(await this.isUpgradeDue(2))) return;
-    const isUpgradeDue = !this.dependencies.batons.cold.isOn && (await this.isUpgradeDue(3));
+  /** One periodic run. Every replica seals its segment, and the one on duty does the rest. True if it has left batons. */
+  async tend(signal?: AbortSignal): Promise<boolean> {
+    const { dependencies, upgrades } = this;
+    if (!(await this.manifests.current()).name && !(await upgrades.isDue(2))) return false;
+    const isUpgradeDue = !dependencies.batons.cold.isOn && (await upgrades.isDue(3));
     await this.barrier.seal();
     // Only the replica that has met a damaged table knows of it.
-    const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
-    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) {
-      // The round of a call that is under way belongs to that call.
-      if (this.turns.size === 0) this.retirement.abandon();
-      return;
+    const hasMetDamage = dependencies.archive.tables.damageIn(this.manifests.known.manifest).length > 0;
+    if (!hasMetDamage && !(await isOnDuty(dependencies))) {
+      this.retirement.abandon();
+      return false;
     }
-    await this.maintain(signal, async (run) => {
+    const isBehind = await this.maintain("packing and retention", signal, async (run) => {
       run.mayExpire("", async () => {
         const plan = await run.plan("");
         await run.findExpired(plan);
@@ -354,27 +272,24 @@ export class History {
         await run.forget("");
       });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
-      const [compacted] = await Promise.allSettled([this.pack(run, signal)]);
-      await this.retention.apply(run);
-      if (compacted.status === "rejected") throw compacted.reason;
+      const [packed] = await Promise.allSettled([this.packAndRetire(run, signal)]);
+      await run.withRetries(() => this.retention.apply(run));
+      if (packed.status === "rejected") throw packed.reason;
+      return packed.value;
     });
     if (isUpgradeDue) await this.upgrade(signal);
-  }
-
-  /** Whether all replicas have known `format` for `upgradeAfterMs`, or an upgrade to it has begun. */
-  private async isUpgradeDue(format: 2 | 3): Promise<boolean> {
-    const { volume, limits } = this.dependencies;
-    if (await olderMember(volume, format)) {
-      this.olderMs[format] = performance.now();
-      return false;
-    }
-    const waitedMs = performance.now() - this.olderMs[format];
-    return (await openFormat(volume)).version >= format || waitedMs >= limits.upgradeAfterMs;
+    return isBehind;
   }
 
   /** Gives the volume format 3 now, unless it has that. Throws while an older version runs. */
   upgrade(signal?: AbortSignal): Promise<void> {
-    return this.maintain(signal, (run) => upgradeTo3(this.dependencies, this.barrier, () => run.compact(), signal));
+    const { dependencies, barrier } = this;
+    return this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
+  }
+
+  /** Packs all that is resolved, for a caller that waits. */
+  pack(signal?: AbortSignal): Promise<void> {
+    return this.maintain("packing", signal, (run) => run.compact());
   }
 
   /** Makes paths cold at which no operation is at work. False if none was hot, so that no barrier has passed. */
@@ -382,43 +297,29 @@ export class History {
     return this.retirement.now(hashes, () => this.settle(signal), signal);
   }
 
-  /**
-   * Passes a new barrier, or throws BarrierHeldError. The caller must not have the turn: compaction stops at an instant,
-   * and the snapshot or the mirror that has to end it needs the turn, too.
-   */
+  /** Passes a new barrier, or throws BarrierHeldError. */
   private settle(signal: AbortSignal | undefined): Promise<void> {
     const { limits } = this.dependencies;
     const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
-    return this.barrier.settle(() => this.maintain(signal, (run) => run.compact()), waitMs, signal);
+    return this.barrier.settle(() => this.pack(signal), waitMs, signal);
   }
 
   /** Packs all that is resolved, and retires the batons that this allows. */
-  private pack(run: Maintenance, signal: AbortSignal | undefined): Promise<void> {
+  private packAndRetire(run: Maintenance, signal: AbortSignal | undefined): Promise<boolean> {
     return this.retirement.around(() => run.compact(), signal);
   }
 
-  /** Runs `work` after the maintenance that is under way in this replica. */
-  maintain<T>(signal: AbortSignal | undefined, work: (run: Maintenance, aside: Aside) => Promise<T>): Promise<T> {
-    return this.turns.run(signal, async (aside) => {
-      signal?.throwIfAborted();
-      await upgrade(this.dependencies);
-      const { time } = this.dependencies;
-      await time.look();
-      return await work(new Maintenance(this.dependencies, time.nowMs, this.damaged, signal, this.fetchPack), aside);
+  /** Runs `work` as a task that has the history. */
+  maintain<T>(
+    task: HistoryTaskName,
+    signal: AbortSignal | undefined,
+    work: (run: Maintenance) => Promise<T>,
+  ): Promise<T> {
+    const { dependencies } = this;
+    return dependencies.scheduler.run(task, signal, async () => {
+      await upgrade(dependencies);
+      await dependencies.time.look();
+      return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.fetchPack));
     });
   }
-}
-
-function retained(revisionsSeen: number, removals: Removals, bytesFreed: number): Retained {
-  const { revisions: revisionsRemoved, sizeBytes: bytesRemoved, paths: pathsForgotten } = removals;
-  const { runs: removed, isCut } = removals.list();
-  return {
-    revisionsSeen,
-    revisionsRemoved,
-    pathsForgotten,
-    bytesRemoved,
-    bytesFreed: Math.max(0, bytesFreed),
-    removed,
-    isCut,
-  };
 }

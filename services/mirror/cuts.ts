@@ -1,6 +1,6 @@
-import { beatMs } from "../history/coordination/members.js";
 import type { Current } from "../history/manifest/manifests.js";
 import { isIncarnationId } from "../model/operation.js";
+import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
@@ -13,9 +13,6 @@ export type Cut = Pick<State, "manifestName" | "manifest" | "schedules" | "timeM
 
 /** Brings about manifests that have all changes before one instant, and none after it. */
 export class Cuts {
-  /** The replica for which the instant waits, and since when by the monotonic clock. */
-  awaited: { readonly incarnation: string; readonly sinceMs: number } | undefined;
-
   constructor(private readonly parts: MirroredParts) {}
 
   /** The present manifest, if no journal has a record behind its mark. It only reads, so an idle volume stays idle. */
@@ -37,13 +34,8 @@ export class Cuts {
     if (!batons.cold.isOn || !history.manifests.known.name) await history.upgrade(signal);
     const timeMs = await this.nowMs();
     let taken = history.manifests.known;
-    using _waits = { [Symbol.dispose]: () => (this.awaited = undefined) };
     await history.snapshotting.instants.take({
-      onWait: (incarnation) => {
-        if (incarnation !== this.awaited?.incarnation)
-          this.awaited = incarnation && { incarnation, sinceMs: performance.now() };
-      },
-      compact: () => history.maintain(signal, (run) => run.compact()),
+      compact: () => history.pack(signal),
       use: (manifest) => {
         // The swap goes through only if this is still the manifest that counts.
         taken = history.manifests.known;

@@ -1,6 +1,7 @@
 import type { History } from "../history/history.js";
 import type { Archive } from "../history/store/archive.js";
 import type { TrustedTime } from "../history/time/trusted-time.js";
+import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Batons } from "../storage/protocol/batons.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
@@ -25,6 +26,7 @@ export interface MirroredParts {
   readonly journals: Journals;
   readonly batons: Batons;
   readonly time: TrustedTime;
+  readonly scheduler: Scheduler;
 }
 
 /** What the steps of shipping share. */

@@ -1,6 +1,7 @@
 import { z } from "zod";
-import { beatMs, isOldest } from "../history/coordination/members.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
+import { Serial } from "../model/serial.js";
+import { beatMs } from "../storage/journal/members.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
 
@@ -25,11 +26,11 @@ const Note = z.object({
 });
 export type Note = z.infer<typeof Note>;
 
-/** Says which replica ships. That spares double work and decides nothing: two shippers do no harm. */
-export class Duty {
+/** The file of the note. It names the replica on duty (scheduler/duty.ts). */
+export class NoteFile {
   private readonly files: ExpendableFiles;
   private readonly name: string;
-  private writing: Promise<unknown> = Promise.resolve();
+  private readonly writes = new Serial();
 
   constructor(private readonly dependencies: MirrorDependencies) {
     this.files = new ExpendableFiles(dependencies.volume, NOTES);
@@ -48,30 +49,21 @@ export class Duty {
   /** False if the volume does not take it. */
   write(note: Note): Promise<boolean> {
     const draft = `draft.${this.dependencies.incarnation.id}`;
-    const written = this.writing
-      .then(() => this.files.replace(this.name, `${JSON.stringify(note)}\n`, draft))
+    return this.writes
+      .run(() => this.files.replace(this.name, `${JSON.stringify(note)}\n`, draft))
       .then(
         () => true,
         () => false,
       );
-    this.writing = written;
-    return written;
   }
 
-  /** Whether the shipper of `note` is another replica with a recent heartbeat. */
-  async isHeld(note: Note | undefined): Promise<boolean> {
-    const { volume, incarnation, limits } = this.dependencies;
-    if (!note || note.shipper === incarnation.id) return false;
-    return (await beatMs(volume, note.shipper)) > (await beatMs(volume, incarnation.id)) - limits.incarnationDeadMs;
-  }
-
-  /** False if this replica should leave it to another one. On a full volume, which takes no note, the oldest ships. */
-  async take(note: Note): Promise<boolean> {
-    const { volume, incarnation, limits } = this.dependencies;
-    // Those of replicas that died while they wrote one.
+  /** Removes the drafts of replicas that died while they wrote one. */
+  async clean(): Promise<void> {
     for (const name of await this.files.list())
-      if (name.startsWith("draft.") && (await beatMs(volume, name.slice("draft.".length) as IncarnationId)) === 0)
+      if (
+        name.startsWith("draft.") &&
+        (await beatMs(this.dependencies.volume, name.slice("draft.".length) as IncarnationId)) === 0
+      )
         await this.files.remove(name).catch(() => undefined);
-    return (await this.write(note)) || (await isOldest(volume, incarnation.id, limits.incarnationDeadMs));
   }
 }

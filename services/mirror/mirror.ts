@@ -2,9 +2,13 @@ import { hash } from "node:crypto";
 import { once } from "node:events";
 import { DrainingError, OverloadedError } from "../errors/index.js";
 import type { PackKey } from "../history/packs/keys.js";
+import { abandoning } from "../model/abandoning.js";
 import type { DependencyReport } from "../model/dependency-report.js";
+import { isLivingRival, isOnDuty } from "../scheduler/duty.js";
+import { currentTask, type Task } from "../scheduler/task.js";
+import { waitFor } from "../scheduler/waits.js";
 import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependencies.js";
-import { Duty, type Note } from "./duty.js";
+import { type Note, NoteFile } from "./duty.js";
 import { type Expired, Expiry, NOTHING_EXPIRED } from "./expiry.js";
 import { isBroken } from "./files.js";
 import { MirrorRefusedError } from "./lineage.js";
@@ -46,7 +50,7 @@ export class Mirror {
   readonly selfRepair: SelfRepair;
   private readonly dependencies: MirrorDependencies;
   private readonly shipper: Shipper;
-  private readonly duty: Duty;
+  private readonly notes: NoteFile;
   private readonly expiry: Expiry;
   private readonly closing = new AbortController();
   private note: Note;
@@ -57,6 +61,8 @@ export class Mirror {
   private next: Promise<void> | undefined;
   /** The rounds that run or wait, and the callers that wait for one. */
   private readonly busy = { rounds: 0, callers: 0 };
+  /** The newest round that has begun. */
+  private shipping: Task | undefined;
   private expiring: Promise<void> | undefined;
   /** By the monotonic clock: when the next round is due, and when a follower next tries a failing mirror. */
   private readonly dueMs = { round: 0, probe: 0 };
@@ -79,7 +85,7 @@ export class Mirror {
       locationId: hash("sha256", store.url).slice(0, 16),
     };
     this.shipper = new Shipper(this.dependencies);
-    this.duty = new Duty(this.dependencies);
+    this.notes = new NoteFile(this.dependencies);
     this.expiry = new Expiry(this.dependencies);
     this.selfRepair = new SelfRepair(this.dependencies, (place) => listener.fetched(place));
     const nowMs = Date.now();
@@ -115,20 +121,21 @@ export class Mirror {
 
   /** Of the shipper. A wait counts once it has lasted longer than a dead replica could cause. */
   private get problem(): string | undefined {
-    const { awaited } = this.shipper.cuts;
-    if (!awaited || performance.now() - awaited.sinceMs < this.limits.incarnationDeadMs) return this.note.problem;
+    const awaited = this.shipping?.obstacle;
+    if (!awaited?.incarnation || performance.now() - awaited.sinceMs < this.limits.incarnationDeadMs)
+      return this.note.problem;
     return `The mirror waits for the replica ${awaited.incarnation} to end its changes under way, or its snapshot.`;
   }
 
   /** Call this at each heartbeat. It begins what is due, and does not wait for that. */
   async look(): Promise<void> {
-    const found = await this.duty.read();
-    const isHeld = await this.duty.isHeld(found);
+    const found = await this.notes.read();
+    const isHeld = await isLivingRival(this.dependencies, found?.shipper);
     if (this.term && isHeld && this.busy.callers === 0) this.resign();
     if (!this.term) {
       this.note = found ?? this.note;
       if (isHeld && !(await this.doesBetter())) return;
-      if (!this.term && !(await this.duty.take(this.taken()))) return;
+      if (!this.term && !(await this.takeDuty())) return;
       this.takeOver();
     }
     if (this.busy.rounds === 0 && performance.now() >= this.dueMs.round) this.round().catch(() => undefined);
@@ -140,21 +147,16 @@ export class Mirror {
   /** Resolves when all that was acknowledged before the call is in the mirror. Rejects with the failure of its round. */
   async wait(signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
-    const left = Promise.withResolvers<never>();
-    const onAbort = (): void => left.reject(signal.reason);
-    left.promise.catch(() => undefined);
-    signal.addEventListener("abort", onAbort);
     this.busy.callers += 1;
     try {
       if (!this.term) {
         await this.follow();
-        await this.duty.take(this.taken());
+        await this.takeDuty();
         this.takeOver();
       }
-      await Promise.race([this.round(), left.promise]);
+      await waitFor("shipping", () => abandoning(this.round(), signal));
     } finally {
       this.busy.callers -= 1;
-      signal.removeEventListener("abort", onAbort);
     }
   }
 
@@ -206,13 +208,19 @@ export class Mirror {
   }
 
   private async follow(): Promise<void> {
-    const found = this.term ? undefined : await this.duty.read();
+    const found = this.term ? undefined : await this.notes.read();
     // It may have taken over meanwhile.
     if (found && !this.term) this.note = found;
   }
 
   private taken(): Note {
     return { ...this.note, shipper: this.dependencies.incarnation.id, takenMs: Date.now() };
+  }
+
+  /** Takes the duty, also from a living replica. False if a full volume takes no note, and an older replica has it. */
+  private async takeDuty(): Promise<boolean> {
+    await this.notes.clean();
+    return await isOnDuty(this.dependencies, { holder: undefined, take: () => this.notes.write(this.taken()) });
   }
 
   private takeOver(): void {
@@ -247,7 +255,7 @@ export class Mirror {
     this.busy.rounds += 1;
     this.next = this.rounds.then(() => {
       this.next = undefined;
-      return this.ship();
+      return this.dependencies.scheduler.start("shipping", () => this.ship());
     });
     this.rounds = this.next.catch(() => undefined).then(() => (this.busy.rounds -= 1));
     return this.next;
@@ -257,6 +265,7 @@ export class Mirror {
     const { shipper, limits } = this;
     const signal = AbortSignal.any([this.closing.signal, this.term?.signal ?? AbortSignal.abort()]);
     signal.throwIfAborted();
+    this.shipping = currentTask();
     this.dueMs.round = performance.now() + limits.mirrorMs / 2;
     const isExpiryDue = !this.expiring && Math.abs(Date.now() - this.note.expiryMs) >= this.expiryEveryMs;
     // A new look at all files shows whether the mirror has lost one, or a pack that the volume had lost is back.
@@ -277,7 +286,8 @@ export class Mirror {
     } finally {
       if (!signal.aborted) this.report();
       // Also after a failure: the mirror may be full.
-      if (!signal.aborted && isExpiryDue && !this.note.isRefused) this.expiring = this.expire(signal);
+      if (!signal.aborted && isExpiryDue && !this.note.isRefused)
+        this.expiring = this.dependencies.scheduler.start("expiry of the mirror", () => this.expire(signal));
     }
   }
 
@@ -296,8 +306,11 @@ export class Mirror {
     const { pendingBytes, newest } = this.shipper;
     this.note = { ...this.note, ...changes, pendingBytes, ...(newest && { stateMs: newest.name.timeMs }) };
     // A round that ends must not take the duty back from a replica that has taken over.
-    if (this.term && (this.busy.callers > 0 || !(await this.duty.isHeld(await this.duty.read()))))
-      await this.duty.write(this.note);
+    if (
+      this.term &&
+      (this.busy.callers > 0 || !(await isLivingRival(this.dependencies, (await this.notes.read())?.shipper)))
+    )
+      await this.notes.write(this.note);
   }
 
   private report(): void {

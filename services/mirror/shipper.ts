@@ -52,7 +52,7 @@ export class Shipper {
   onEmpty: () => void = () => undefined;
   readonly lineage: Lineage;
   readonly audit: AuditShipper;
-  readonly cuts: Cuts;
+  private readonly cuts: Cuts;
   private inventory: Inventory | undefined;
   /** The keys of files that the volume has lost. They are read again only after `forget`. */
   private readonly lost = new Set<string>();
@@ -198,7 +198,7 @@ export class Shipper {
     if (!name.endsWith(".heads")) return void this.lost.add(key);
     // Compaction builds a damaged table again from the packs.
     await archive.tables.note(new PackDamagedError(name, 0, "it does not match its digests"));
-    await history.maintain(signal, (run) => run.withRetries(() => run.tendTables()));
+    await history.maintain("repair of the store", signal, (run) => run.withRetries(() => run.tendTables()));
     if (!(await this.counts(key))) throw new SweptError();
     this.lost.add(key);
   }

@@ -398,6 +398,7 @@ function serve(
         // Calls before the end of recovery are refused although nothing is wrong with the volume.
         if (state.hasRecovered) notices.failed(failure, traceId);
       },
+      scheduler: engine.scheduler,
       callers: access.callers,
       policies: access.policies,
       auditing: trail && { trail, auditReads },

@@ -23,6 +23,7 @@ import { Lineage } from "../read/query/lineage.js";
 import { Listing } from "../read/query/listing.js";
 import { Outcomes } from "../read/query/outcomes.js";
 import { Revisions } from "../read/query/revisions.js";
+import { Scheduler } from "../scheduler/scheduler.js";
 import { Attempt } from "../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../storage/protocol/clock.js";
 import { Fence } from "../storage/protocol/fence.js";
@@ -275,6 +276,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     config.recoverParallel,
   );
   const uploads = new Uploads(volume, incarnation, config);
+  const scheduler = new Scheduler();
   const historyParts: HistoryDependencies & { limits: Config } = {
     volume,
     incarnation,
@@ -287,6 +289,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     limits: config,
     reserve,
     time,
+    scheduler,
     checkpointer,
     barrierHeld: (error) => listener.barrierHeld?.(error),
     wake: () => leases.wakeReplicas(),
@@ -313,6 +316,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     archive,
     history,
     captures,
+    scheduler,
     time,
     index,
     leases,

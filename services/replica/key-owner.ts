@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { beatMs } from "../history/coordination/members.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
-import { membersOf } from "../storage/journal/members.js";
+import { beatMs, membersOf } from "../storage/journal/members.js";
 import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { JournalReader } from "../storage/journal/reader.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";

@@ -7,15 +7,12 @@ import { within } from "../model/waiting.js";
 import { membersOf } from "../storage/journal/members.js";
 import { changeVolumeId, FormatError, openFormat } from "../storage/protocol/format.js";
 import { codeOf, type Volume } from "../volume/volume.js";
-import type { Engine } from "./engine.js";
 import { KeyOwner } from "./key-owner.js";
-import type { Loops } from "./loops.js";
 
 /** The recovery of a volume does not wait for Redis. A replica that has not reached it by then looks later. */
 const CONNECT_MS_MAX = 2_000;
 /** Each copy that has the inode of the original, and shares its Redis, takes one more id. */
 const IDS_MAX = 10_000;
-const CLAIM_MS = 10_000;
 const ULID_LETTERS = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 type OpenIndex = (volumeId: string, onError: (error: Error) => void) => Index;
@@ -51,17 +48,7 @@ export class KeySpace {
     return space;
   }
 
-  /** Claims the keys, and again until `signal` is aborted, since Redis may lose that. */
-  async keep({ index, incarnation }: Engine, loops: Loops, signal: AbortSignal, leave: (reason: string) => void) {
-    const claim = async (): Promise<void> => {
-      const reason = await this.claim(index, incarnation.id);
-      if (reason) leave(reason);
-    };
-    await claim();
-    loops.repeat("the claim of the keys in Redis", signal, claim, CLAIM_MS);
-  }
-
-  /** Shows in Redis that `own` uses the keys. Returns why the replica must start again, if it must. */
+  /** Shows in Redis that `own` uses the keys, which Redis may lose. Returns why the replica must start again, if it must. */
   async claim(index: Index, own: IncarnationId): Promise<string | undefined> {
     const { volumeId } = await openFormat(this.volume);
     if (![this.volumeId, this.formerId].includes(volumeId)) return "another replica has given the volume a new id";

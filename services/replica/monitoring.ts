@@ -45,13 +45,12 @@ export class Monitoring {
   readonly reports: Reports;
   private readonly recorder: ReportRecorder;
   private readonly webhook: Webhook | undefined;
-  private readonly failing = new Set<string>();
   private isClosed = false;
 
   constructor(
     private readonly parts: Monitored,
     private readonly config: Config,
-    private readonly log: Logger,
+    log: Logger,
   ) {
     const { engine, incidents, endpoint, state } = parts;
     const { volume, incarnation, leases } = engine;
@@ -104,13 +103,18 @@ export class Monitoring {
     });
   }
 
-  /** Begins before the volume is recovered, so that other replicas show a long recovery. */
+  /** They begin before the volume is recovered, so that other replicas show a long recovery. */
+  get chores() {
+    const { recorder, webhook } = this;
+    return {
+      "writing the figures of the report": () => recorder.tick(),
+      "the check of certificates, issuers and exports": () => this.lookAtDependencies(),
+      "the search for events of the webhook": webhook && (() => webhook.tick()),
+    };
+  }
+
   start(): void {
-    const { recorder, webhook, config } = this;
-    this.repeat("writing the figures of the report", config.reportMs, () => recorder.tick());
     this.parts.certificates.look();
-    this.repeat("the check of certificates, issuers and exports", config.reportMs, () => this.lookAtDependencies());
-    if (webhook) this.repeat("the search for events of the webhook", config.watchPollMs, () => webhook.tick());
   }
 
   /** Shows a new state to the other replicas at once. When that fails, the next tick does it. */
@@ -133,23 +137,6 @@ export class Monitoring {
     await this.parts.lookAtIssuers();
   }
 
-  /** Runs at multiples of `everyMs` by the clock, so that an interval does not straddle two minutes. */
-  private repeat(what: string, everyMs: number, work: () => Promise<void>): void {
-    const run = (): void => {
-      if (this.isClosed) return;
-      this.repeat(what, everyMs, work);
-      work().then(
-        () => this.failing.delete(what),
-        (error: unknown) => {
-          if (!this.failing.has(what)) this.log.warn({ error: String(error) }, `${what} failed; it is tried again`);
-          this.failing.add(what);
-        },
-      );
-    };
-    // A timer may fire a millisecond early.
-    setTimeout(run, everyMs - (Date.now() % everyMs) + 2).unref();
-  }
-
   private get state(): Gauges["state"] {
     const { state } = this.parts;
     if (this.isClosed) return "STOPPED";
@@ -158,13 +145,14 @@ export class Monitoring {
   }
 
   private gauges(): Gauges {
-    const { writer, checkpointer, pipeline, leases } = this.parts.engine;
+    const { writer, checkpointer, pipeline, leases, scheduler } = this.parts.engine;
     return {
       state: this.state,
       journalBytes: writer.end.bytes,
       replayBytes: checkpointer.replayBytes,
       operations: pipeline.size,
       waiting: leases.counts.waiting,
+      tasks: scheduler.list(),
       ...this.parts.underWay(),
     };
   }

@@ -9,34 +9,24 @@ import {
   type SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
-import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
-import { within } from "../model/waiting.js";
+import { retry, until, within } from "../model/waiting.js";
 import { OldReplicaError, OldReplicas } from "../old-formats/old-replicas.js";
 import { isFromFormat1 } from "../old-formats/upgrade-to-2.js";
+import type { PeriodicName } from "../scheduler/table.js";
+import { Timetable } from "../scheduler/timetable.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { orFromReserve } from "../volume/spending.js";
 import { assemble, type Components } from "./assembly.js";
-import { tendAudit } from "./audit-upkeep.js";
-import { Loops } from "./loops.js";
+import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 import { Upkeep } from "./upkeep.js";
 
 const DRAIN_STEP_MS = 10;
 /** How many times as long as an attempt to recover a full volume the pause after it is. */
 const PAUSE_FACTOR = 10;
-/** Calls that are answered while files cannot be brought back, as far as they read none of those. */
-const READS: ReadonlySet<string> = new Set([
-  ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "GetRevision", "ReadRevision", "DiffRevisions"],
-  ...["StatPast", "ReadPast", "ListPast", "ListDeleted", "ListOperations", "DiffTree", "GetUsage"],
-  ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion", "GetReport", "GetMirror"],
-]);
-/** How many times within `volumeSilentMs` the replica checks whether the volume answers. */
-const LOOKS = 5;
-/** How often the files that settings name are read again: certificates, identities, the password of Redis. */
-const FILES_MS = 10_000;
 
 /**
  * The life of one replica:
@@ -63,6 +53,8 @@ export class Replica implements ReplicaState {
   private readonly stopping = new AbortController();
   /** Aborted when no change is under way. The heartbeat goes on until then, or others would stop the changes. */
   private readonly closing = new AbortController();
+  /** Aborted when the last call is answered. */
+  private readonly exiting = new AbortController();
   private beats = 0;
   private isConnected = false;
   private serving = false;
@@ -77,7 +69,11 @@ export class Replica implements ReplicaState {
   /** When the time for draining is over, by the monotonic clock. */
   private drainedByMs = 0;
   components!: Components;
-  private loops!: Loops;
+  private upkeep!: Upkeep;
+  private timetable!: Timetable;
+  private old: OldReplicas | undefined;
+  /** Work beside the timetable that ends when the replica drains. */
+  private readonly ending: Promise<void>[] = [];
 
   private constructor(
     private readonly config: Config,
@@ -100,8 +96,28 @@ export class Replica implements ReplicaState {
   ): Promise<Replica> {
     const replica = new Replica(config, log, leave, onDrained, onRefused);
     replica.components = await assemble(config, log, replica);
-    replica.loops = new Loops(log, replica.components.notices, config.heartbeatMs);
+    replica.upkeep = new Upkeep(replica.components, config, log);
+    replica.timetable = replica.makeTimetable();
     return replica;
+  }
+
+  private makeTimetable(): Timetable {
+    const { engine, notices } = this.components;
+    const chores = {
+      ...this.upkeep.chores,
+      heartbeat: () => this.beat(),
+      "the claim of the keys in Redis": () => this.claimKeys(),
+      "the search for old replicas": () => this.giveWayToOld(),
+      "the check of the volume": () => this.lookAtVolume(),
+    };
+    const ends = { drain: this.draining.signal, close: this.closing.signal, exit: this.exiting.signal };
+    const onFailed = (name: PeriodicName, error: unknown, isRepeat: boolean): void => {
+      // Monitoring never disturbs the replica, and its failure is logged once.
+      const isMonitoring = name in this.components.monitoring.chores;
+      if (!isMonitoring) notices.failed(error);
+      if (!isMonitoring || !isRepeat) this.log.warn({ error: String(error) }, `${name} failed; it is tried again`);
+    };
+    return new Timetable(engine.scheduler, chores, this.config, ends, onFailed);
   }
 
   get id(): string {
@@ -125,23 +141,16 @@ export class Replica implements ReplicaState {
     const { server, engine } = this.components;
     const { index, leases } = engine;
     // The heartbeat comes first: recovery may take longer than other replicas wait for one.
-    this.loops.repeat("beat", this.closing.signal, () => this.beat());
+    await this.timetable.begin("built");
     // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
-    this.loops.repeat(
-      "reading the files of settings",
-      this.closing.signal,
-      () => this.components.files.look(),
-      FILES_MS,
-    );
     this.components.monitoring.start();
     this.components.notices.onPublication = (isPublished) => server.setPublished(isPublished);
     // A volume that was made with a later format has never admitted version 0.1.0.
-    const old = (await isFromFormat1(engine.volume))
-      ? new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs)
-      : undefined;
-    await old?.assertNone();
+    if (await isFromFormat1(engine.volume))
+      this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
+    await this.old?.assertNone();
     const repair = new RepairMark(engine.volume);
     await repair.assertNotBegun();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
@@ -149,29 +158,29 @@ export class Replica implements ReplicaState {
     await this.components.redis.usable();
     await index.connected();
     // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
-    await this.components.keySpace.keep(engine, this.loops, this.closing.signal, this.leave);
+    await this.claimKeys();
     await repair.clear(() => this.withRetries(() => index.invalidate()));
     this.isConnected = true;
     await leases.connected();
-    const deadlocks = new Deadlocks(leases, this.config);
-    const look = async (): Promise<void> => {
-      const ended = await deadlocks.look(this.closing.signal);
-      if (ended > 0) this.log.info({ ended }, "broke deadlocks by ending waits");
-    };
-    this.loops.repeat("the search for deadlocks", this.closing.signal, look, this.config.deadlockLookMs);
-    if (this.unfinished) this.loops.add(this.takePartLater());
+    await this.timetable.begin("connected");
+    if (this.unfinished)
+      this.ending.push(engine.scheduler.start("recovery of a full volume", () => this.takePartLater()));
     else await this.takePart();
-    if (old) this.loops.repeat("the search for old replicas", this.draining.signal, () => this.giveWayTo(old));
     this.recovered = true;
-    setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
     this.serving = true;
     server.setServing(!this.silent);
     this.components.monitoring.announce();
     return addresses;
   }
 
-  private async giveWayTo(old: OldReplicas): Promise<void> {
-    const found = await old.look();
+  private async claimKeys(): Promise<void> {
+    const { keySpace, engine } = this.components;
+    const reason = await keySpace.claim(engine.index, engine.incarnation.id);
+    if (reason) this.leave(reason);
+  }
+
+  private async giveWayToOld(): Promise<void> {
+    const found = this.recovered && (await this.old?.look());
     if (!(found instanceof OldReplicaError) || this.draining.signal.aborted) return;
     this.isGivingWay = true;
     this.onRefused(found);
@@ -196,23 +205,17 @@ export class Replica implements ReplicaState {
 
   /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
   private async takePart(): Promise<void> {
-    const { engine } = this.components;
-    const upkeep = new Upkeep(this.components, this.config, this.log);
-    await this.withRetries(() => upkeep.recoverOthers());
+    const { engine, mirror } = this.components;
+    await this.withRetries(() => this.upkeep.recoverOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
-    await tendAudit(this.components.audit, engine.time, this.config, this.log, this.draining.signal, this.loops);
-    await upkeep.keepReserve(this.loops, this.draining.signal);
-    engine.checkpointer.start();
+    // No change comes before the chain of the audit trail, or before the reserve.
+    await this.timetable.begin("recovered");
     this.takesChanges = true;
-    this.loops.add(engine.history.run(this.draining.signal));
-    this.loops.repeat("the note of a barrier", this.draining.signal, () => engine.history.barrier.note());
-    // The loop reports a failure.
+    // The periodic note reports a failure.
     engine.leases.onWake = () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined);
-    const { instants } = engine.history.snapshotting;
-    this.loops.repeat("the end of an abandoned snapshot", this.draining.signal, () => instants.endAbandoned());
-    this.loops.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());
-    upkeep.start(this.loops, this.draining.signal);
+    await this.timetable.begin("serving");
+    if (mirror) this.ending.push(mirror.closeAt(this.draining.signal));
   }
 
   /** Serves reads alone until the replay ends, then takes part. */
@@ -253,16 +256,11 @@ export class Replica implements ReplicaState {
 
   /** Repeats `work` until Redis answers, because Redis may go away again while a replica starts. */
   private async withRetries(work: () => Promise<unknown>): Promise<void> {
-    for (;;) {
-      try {
-        await work();
-        return;
-      } catch (error) {
-        if (!(error instanceof IndexUnavailableError)) throw error;
-        this.log.warn({ error: error.message }, "the start waits for Redis");
-        await sleep(this.config.heartbeatMs);
-      }
-    }
+    const mayPass = (error: unknown): boolean => {
+      if (error instanceof IndexUnavailableError) this.log.warn({ error: error.message }, "the start waits for Redis");
+      return error instanceof IndexUnavailableError;
+    };
+    await retry({ pauseMs: this.config.heartbeatMs }, mayPass, work);
   }
 
   private async beat(): Promise<void> {
@@ -289,7 +287,7 @@ export class Replica implements ReplicaState {
    * event loop does not, so health checks go on (I14).
    */
   private lookAtVolume(): void {
-    const isSilent = pulse.silentMs > this.config.volumeSilentMs;
+    const isSilent = this.recovered && pulse.silentMs > this.config.volumeSilentMs;
     if (isSilent === this.silent) return;
     this.silent = isSilent;
     const { server, notices } = this.components;
@@ -351,8 +349,7 @@ export class Replica implements ReplicaState {
 
   private async untilIdle(ms: number): Promise<void> {
     const { uploads } = this.components.engine;
-    const untilMs = performance.now() + ms;
-    while (this.changes + uploads.size > 0 && performance.now() < untilMs) await sleep(DRAIN_STEP_MS);
+    await until({ msMax: ms, pauseMs: DRAIN_STEP_MS }, () => this.changes + uploads.size === 0);
   }
 
   /**
@@ -368,7 +365,7 @@ export class Replica implements ReplicaState {
     await this.components.engine.batons.kept.passAllOn();
     await announcer.drained(limit);
     this.closing.abort();
-    await this.loops.ended();
+    await Promise.all([this.timetable.ended(), ...this.ending]);
     notices.incidents.closeAll();
     await notices.incidents.written();
     if (this.changes > 0) throw new Error(`${this.changes} changes have not ended`);
@@ -396,6 +393,7 @@ export class Replica implements ReplicaState {
       await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
         this.log.warn({ error: String(error) }, "another replica has to complete the audit trail"),
       );
+    this.exiting.abort();
     await this.components.monitoring.close();
     leases.close();
     index.close();

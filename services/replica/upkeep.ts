@@ -2,55 +2,81 @@ import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { SafeOperationError } from "../errors/index.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
+import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { isOperationId } from "../model/operation.js";
+import { BEHIND, type Chores } from "../scheduler/timetable.js";
 import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
-import type { Loops } from "./loops.js";
 
 /** Stands for the owner of the changes that a replay could not bring back. */
 const REPLAY = "replay";
 
-/** What a serving replica does for the whole volume: it recovers dead replicas, repairs the index, and cleans up. */
+/** What a replica does in the background: it recovers dead replicas, repairs the index, compacts, and cleans up. */
 export class Upkeep {
   constructor(
     private readonly components: Components,
-    private readonly config: Pick<Config, "uploadCleanMs" | "lockCleanMs">,
+    private readonly config: Config,
     private readonly log: Logger,
   ) {}
 
-  start(loops: Loops, signal: AbortSignal): void {
-    const { restores, capturing, treeJobs, imports, verifier, mirror } = this.components;
-    loops.repeat("the check of the clock", signal, () => this.lookAtClock());
-    loops.repeat("the check of the journal's name", signal, () => this.components.engine.writer.keepName());
-    loops.repeat("recovery", signal, () => this.recoverOthers());
-    loops.repeat("the end of large transactions", signal, () => this.endLarge());
-    loops.repeat("the lowering of modes", signal, async () => await this.components.engine.volume.lowerModes?.());
-    loops.repeat("the publication of waiting changes", signal, () => this.publishWaiting());
-    loops.repeat("the look at what a replay has left", signal, () => this.lookAtReplay());
-    loops.repeat("repair of the index", signal, () => this.repairIndex());
-    loops.repeat("the budget of the index", signal, () => this.components.engine.budget.tend(signal));
-    loops.repeat("the takeover of restores", signal, () => restores.look());
-    loops.repeat("the takeover of captures", signal, () => capturing.jobs.look());
-    loops.repeat("the takeover of tree jobs", signal, () => treeJobs.look());
-    loops.repeat("the schedules of captures", signal, () => capturing.scheduler.look());
-    loops.repeat("cleaning of archives", signal, () => imports.clean(restores));
-    loops.repeat("cleaning of uploads", signal, () => this.cleanUploads(), this.config.uploadCleanMs);
-    loops.repeat("verification", signal, () => verifier.runIfDue(signal), verifier.lookMs);
-    loops.repeat("cleaning of locks", signal, () => this.cleanLocks(), this.config.lockCleanMs);
-    if (!mirror) return;
-    loops.repeat("the look at the mirror", signal, () => mirror.look());
-    loops.repeat("the repair of packs from the mirror", signal, () => mirror.selfRepair.tend(signal));
-    loops.add(mirror.closeAt(signal));
+  /** The work of the periodic tasks (scheduler/table.ts), but for those that change the state of the replica. */
+  get chores() {
+    const { components, log } = this;
+    const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
+    const { history } = engine;
+    const deadlocks = new Deadlocks(engine.leases, this.config);
+    return {
+      ...components.monitoring.chores,
+      "reading the files of settings": () => components.files.look(),
+      "the check of open calls": () => components.server.calls.recheck(),
+      "the search for deadlocks": async (signal) => {
+        const ended = await deadlocks.look(signal);
+        if (ended > 0) log.info({ ended }, "broke deadlocks by ending waits");
+      },
+      "sealing of the audit trail": audit.trail && (() => this.sealAudit()),
+      "completion of the audit trail": audit.trail && (() => this.completeAudit()),
+      "the refill of the reserve": () => engine.reserve.fill(),
+      "a checkpoint": () => engine.checkpointer.runIfDue(),
+      "the note of a barrier": () => history.barrier.note(),
+      "the end of an abandoned snapshot": () => history.snapshotting.instants.endAbandoned(),
+      compaction: async (signal) => (await history.tend(signal)) && BEHIND,
+      "the check of Redis' settings": () => components.redis.look(),
+      "the check of the clock": () => this.lookAtClock(),
+      "the check of the journal's name": () => engine.writer.keepName(),
+      recovery: () => this.recoverOthers(),
+      "the end of large transactions": () => this.endLarge(),
+      "the lowering of modes": () => engine.volume.lowerModes?.(),
+      "the publication of waiting changes": () => this.publishWaiting(),
+      "the look at what a replay has left": () => this.lookAtReplay(),
+      "repair of the index": () => this.repairIndex(),
+      "the budget of the index": (signal) => engine.budget.tend(signal),
+      "the takeover of restores": () => restores.look(),
+      "the takeover of captures": () => capturing.jobs.look(),
+      "the takeover of tree jobs": () => treeJobs.look(),
+      "the schedules of captures": () => capturing.scheduler.look(),
+      "cleaning of archives": () => imports.clean(restores),
+      "cleaning of uploads": () => this.cleanUploads(),
+      "cleaning of locks": () => this.cleanLocks(),
+      verification: (signal) => verifier.runIfDue(signal),
+      "the look at the mirror": mirror && (() => mirror.look()),
+      "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.tend(signal)),
+    } satisfies Partial<Chores>;
   }
 
-  /** Resolves after the first round, so that no change comes before the reserve. */
-  async keepReserve(loops: Loops, signal: AbortSignal): Promise<void> {
-    const { reserve } = this.components.engine;
-    await reserve.fill().catch(() => undefined); // the loop reports a failure
-    loops.repeat("the refill of the reserve", signal, () => reserve.fill());
+  /** The first run begins this replica's chain. */
+  private async sealAudit(): Promise<void> {
+    const { audit, engine } = this.components;
+    await audit.trail?.seal();
+    const { segments, isEarly } = (await audit.trail?.retain(engine.time.nowMs)) ?? {};
+    if (isEarly) this.log.warn({ segments }, "auditBytesMax removed audit entries that are younger than auditKeepMs");
+  }
+
+  private async completeAudit(): Promise<void> {
+    const changes = await this.components.audit.completion.run();
+    if (changes > 0) this.log.info({ changes }, "added the last changes of dead replicas to the audit trail");
   }
 
   async recoverOthers(): Promise<void> {

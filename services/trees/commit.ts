@@ -66,7 +66,7 @@ export class Commit {
       const due = treesFreed(first, now).length > 0 ? claim.trees : [];
       return withDue(withClaim(next, operation, { ...claim, state: "committed", pages }), due);
     };
-    await manifests.update(commit, { isPatient: true });
+    await manifests.update(commit);
   }
 
   /** Removes the first names of its files. What stays goes when this incarnation is closed. */

@@ -44,8 +44,6 @@ import { Survey } from "./survey.js";
 /** Each transaction adds a head table, and each look at a cold path asks them all. */
 const TABLES_MAX = 32;
 const RULES_PARALLEL = 4;
-/** With more paths, a transaction puts off the periodic compaction. */
-const DEFERRING_PATHS = 50_000;
 
 type Stage = <Result>(name: StageName, call: () => Promise<Result>) => Promise<Result>;
 
@@ -88,10 +86,9 @@ export class LargeTransactions {
       const timings: StageTiming[] = [];
       this.running.add(operation.id);
       try {
-        return {
-          receipt: await this.run(operation, large, this.stagesOf(operation, large, timings)),
-          timings,
-        } satisfies Finished;
+        const run = () => this.run(operation, large, this.stagesOf(operation, large, timings));
+        const receipt = await this.dependencies.scheduler.run("large transaction", undefined, run);
+        return { receipt, timings } satisfies Finished;
       } finally {
         this.running.delete(operation.id);
       }
@@ -110,7 +107,7 @@ export class LargeTransactions {
 
   /** The life of one large transaction. */
   private async run(operation: Operation, change: LargeChange, stage: Stage): Promise<Receipt> {
-    const { volume, history } = this.dependencies;
+    const { volume } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
     if (replayed) return replayed;
     using own = change.load ? undefined : this.loads.begin();
@@ -129,7 +126,6 @@ export class LargeTransactions {
       ...(await this.published(operation, record, change)),
       unowned: attempt.unowned,
     });
-    using held = new DisposableStack();
     let earlier: OperationRecord | undefined;
     try {
       // Only now is an earlier run of this request stopped or committed.
@@ -137,7 +133,6 @@ export class LargeTransactions {
       if (!earlier) {
         const intents = await stage("backup", async () => {
           const listed = await list();
-          if (listed.all.length > DEFERRING_PATHS) held.use(history.deferral.hold());
           await cool(this.dependencies, listed, operation.signal);
           return listed;
         });

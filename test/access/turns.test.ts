@@ -14,6 +14,7 @@ import { schema } from "../../services/config/config.js";
 import { CallerLimitError, DrainingError } from "../../services/errors/index.js";
 import type { CallEntry } from "../../services/monitoring/audit/entry.js";
 import { Failures } from "../../services/monitoring/audit/failures.js";
+import { Scheduler } from "../../services/scheduler/scheduler.js";
 
 const { writeFile } = FileOpsService.method;
 
@@ -44,6 +45,7 @@ function start(t: TestContext) {
     {
       error: assert.ifError,
       failed: () => undefined,
+      scheduler: new Scheduler(),
       callers: { callerOf } as never,
       policies: undefined,
       auditing: { trail: { failures, record: () => undefined } as never, auditReads: false },

@@ -23,7 +23,7 @@ async function catchUp(site: Site, replicas: number): Promise<{ batches: number;
   await last.survivor.look();
   const { history } = last;
   const before = { reads, generation: (await history.manifests.current()).manifest.generation };
-  await history.maintain(undefined, async (run) => {
+  await history.maintain("packing", undefined, async (run) => {
     run.steps.recordBytesMax = BATCH_BYTES;
     await run.compact();
   });

@@ -51,7 +51,7 @@ export const upTo = (last: number, first = 1): number[] =>
 /** Packs what the replica has written, and merges nothing. */
 export async function pack({ history }: Engine): Promise<void> {
   await history.barrier.seal();
-  await history.maintain(undefined, (run) => run.compact());
+  await history.maintain("packing", undefined, (run) => run.compact());
 }
 
 export const prune = ({ history }: Engine, dryRun = false) => history.applyRetention({ path: "", dryRun });

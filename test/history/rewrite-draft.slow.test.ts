@@ -105,7 +105,7 @@ test("H16: a draft that is renamed while its path is forgotten is not taken for 
     const draft = (await readdir(packs)).find(isRewriteDraft)!;
     const bytes = await readFile(`${packs}/${draft}`);
     await forgetAtOnce(other);
-    await other.history.maintain(undefined, (run) => run.forget(""));
+    await other.history.maintain("packing", undefined, (run) => run.forget(""));
     // As if the rename had come right before that swap, and its writer had died.
     await writeFile(`${packs}/${nameIn(manifest.generation, draft)}`, bytes);
   });
@@ -152,7 +152,8 @@ test("H14: a merge does not drop what a visit has found expired in its sources m
   await core.write("b", textOf("b", 1));
   const other = await world.core(FAST);
   atEachRewrite(t, core, async (count) => {
-    if (count === 1) await other.history.maintain(undefined, async (run) => run.findExpired(await run.plan("")));
+    if (count === 1)
+      await other.history.maintain("packing", undefined, async (run) => run.findExpired(await run.plan("")));
   });
   await core.history.compact({ mergeAll: true });
   const { packs } = (await core.history.manifests.current()).manifest;

@@ -1,7 +1,6 @@
-/** Calls that meet in the turn for maintenance of one replica. */
+/** Calls that meet at the history of one replica. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Turns } from "../../services/history/turns.js";
 import { type Core, World } from "../support/core.js";
 import { submit, writing } from "../trees/course.js";
 import { beside, FAST, purge } from "./forget/scene.js";
@@ -42,18 +41,4 @@ test("the timer of a younger replica leaves its purge and its prune alone", asyn
   assert.deepEqual((await beside([oldest], purge(younger, "secret"))).remaining, []);
   await younger.write("other", "1");
   await beside([oldest], younger.history.applyRetention({ path: "", dryRun: false }));
-});
-
-test("an abort ends the wait for a turn, and the order of the others stays", async () => {
-  const turns = new Turns();
-  const [gate, stop] = [Promise.withResolvers<void>(), new AbortController()];
-  const done: string[] = [];
-  const first = turns.run(undefined, () => gate.promise.then(() => done.push("first")));
-  const second = turns.run(stop.signal, async () => done.push("second"));
-  const third = turns.run(undefined, async () => done.push("third"));
-  stop.abort(new Error("the caller has left"));
-  await assert.rejects(second, /has left/);
-  gate.resolve();
-  await Promise.all([first, third]);
-  assert.deepEqual([done, turns.size], [["first", "third"], 0]);
 });

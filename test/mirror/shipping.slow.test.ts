@@ -332,7 +332,7 @@ test("a pack that is damaged before it arrives holds nothing else back, and the 
   await one.ship();
   await one.write("b", "1");
   await one.history.barrier.seal();
-  await one.history.maintain(undefined, (run) => run.compact());
+  await one.history.maintain("packing", undefined, (run) => run.compact());
   const { packs, heads = [] } = one.history.manifests.known.manifest;
   const [pack, table] = [packs, heads].map((all) => stored(scene.world.root, `history/packs/${all.at(-1)?.name}`)[0]!);
   const sound = flip(pack!, 81);

@@ -120,8 +120,8 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a baton is retired without a barrier",
     file: RETIREMENT,
-    text: "if (held)",
-    planted: "if (false)",
+    text: "const held = isNoted ? await this.barrier.missing(goal) : goal;",
+    planted: "const held = undefined;",
     suite: "retirement",
     says: /not ok \d+ - I1: no baton goes before/,
     by: { only: "I1: no baton goes before" },

@@ -3,6 +3,7 @@ import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
 import { GROUP_PLANTS } from "./groups.js";
 import { MIRROR_PLANTS } from "./mirror.js";
+import { SCHEDULER_PLANTS } from "./scheduler.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
@@ -60,6 +61,7 @@ export const LEFT_TO_THE_KERNEL: Edit = {
 export const PLANTS: readonly Plant[] = [
   ...COLD_PATH_PLANTS,
   ...SNAPSHOT_PLANTS,
+  ...SCHEDULER_PLANTS,
   ...CAPTURE_PLANTS,
   ...MIRROR_PLANTS,
   ...STALE_NAME_PLANTS,

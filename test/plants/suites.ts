@@ -76,6 +76,7 @@ export const SUITES = {
     only: "simulated runs",
     isInProcess: true,
   },
+  meetings: { file: "test/sim/meetings.test.js", env: { SAFEFILE_TEST_MEETINGS: "60" }, isInProcess: true },
   "network simulation": {
     file: "test/sim/sim.test.js",
     env: { SAFEFILE_TEST_SEEDS: "250", KIND: "network", COMPACT: "1" },

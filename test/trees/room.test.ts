@@ -4,10 +4,8 @@ import { hash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { SentWrites } from "../../services/api/trees/sent-writes.js";
 import { schema } from "../../services/config/config.js";
-import { Deferral } from "../../services/history/deferral.js";
 import { fromRow } from "../../services/history/heads/entry.js";
 import { TableReader } from "../../services/history/heads/table-reader.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
@@ -98,23 +96,4 @@ test("a transaction stages few paths at once beside other changes, and many when
   t.mock.method(performance, "now", () => nowMs);
   await core.write("other", "");
   assert.equal(await mostIn("beside"), 4);
-});
-
-test("I14: the periodic compaction waits while it is put off, and no longer than the limit", async (t) => {
-  const core = await (await World.start(t)).core({ format: 3, config: { compactMs: 1, heartbeatMs: 1 } });
-  const tended = Promise.withResolvers<void>();
-  const tend = t.mock.method(core.history, "tend", async () => tended.resolve()).mock;
-  const held = core.history.deferral.hold();
-  const over = new AbortController();
-  const running = core.history.run(over.signal);
-  await sleep(50);
-  const count = tend.callCount();
-  held[Symbol.dispose]();
-  await tended.promise;
-  over.abort();
-  await running;
-  assert.equal(count, 0);
-  const short = new Deferral(5);
-  using _never = short.hold();
-  await short.passed(1, t.signal);
 });

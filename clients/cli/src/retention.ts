@@ -79,6 +79,7 @@ export async function prune(
       bytesFreed,
       pathsForgotten: Number(answer.pathsForgotten),
       truncated: answer.truncated,
+      ...(answer.incomplete && { incomplete: answer.incomplete }),
     },
     `${done} ${revisionsRemoved} of ${count(revisionsSeen, "revision")}, with ${sizeText(bytesRemoved)} of content${freed}`,
   );
@@ -88,6 +89,11 @@ export async function prune(
     );
   if (answer.truncated)
     output.note("The list was cut, and the counts are complete. A narrower path gives a shorter list.");
+  if (answer.incomplete)
+    throw new CliError(
+      `${answer.incomplete} More may have expired. See \`safefile incidents\`, then prune again.`,
+      EXIT.partial,
+    );
 }
 
 export async function showRemoved({ output }: CommandContext, done: string, ranges: readonly RevisionRange[]) {

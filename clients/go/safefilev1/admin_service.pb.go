@@ -734,8 +734,10 @@ type ReplicaReport struct {
 	OperationsPerSecond float64 `protobuf:"fixed64,15,opt,name=operations_per_second,json=operationsPerSecond,proto3" json:"operations_per_second,omitempty"`
 	// How many processor cores it kept busy, over the last few seconds.
 	ProcessorCores float64 `protobuf:"fixed64,16,opt,name=processor_cores,json=processorCores,proto3" json:"processor_cores,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
+	Tasks         []*TaskReport `protobuf:"bytes,17,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicaReport) Reset() {
@@ -880,6 +882,86 @@ func (x *ReplicaReport) GetProcessorCores() float64 {
 	return 0
 }
 
+func (x *ReplicaReport) GetTasks() []*TaskReport {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+// A long call or a piece of background work that is under way.
+type TaskReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name, such as "snapshot" or "compaction". For people: names may change.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// How long ago it began.
+	Age *durationpb.Duration `protobuf:"bytes,2,opt,name=age,proto3" json:"age,omitempty"`
+	// What it waits for, in words. Empty while it runs.
+	WaitsFor string `protobuf:"bytes,3,opt,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// How long it has waited for that. Unset while it runs.
+	Wait          *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskReport) Reset() {
+	*x = TaskReport{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskReport) ProtoMessage() {}
+
+func (x *TaskReport) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskReport.ProtoReflect.Descriptor instead.
+func (*TaskReport) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TaskReport) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *TaskReport) GetAge() *durationpb.Duration {
+	if x != nil {
+		return x.Age
+	}
+	return nil
+}
+
+func (x *TaskReport) GetWaitsFor() string {
+	if x != nil {
+		return x.WaitsFor
+	}
+	return ""
+}
+
+func (x *TaskReport) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
 // One Redis server, as the replica that answers sees it.
 type RedisReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -899,7 +981,7 @@ type RedisReport struct {
 
 func (x *RedisReport) Reset() {
 	*x = RedisReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -911,7 +993,7 @@ func (x *RedisReport) String() string {
 func (*RedisReport) ProtoMessage() {}
 
 func (x *RedisReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -924,7 +1006,7 @@ func (x *RedisReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedisReport.ProtoReflect.Descriptor instead.
 func (*RedisReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RedisReport) GetAddress() string {
@@ -1000,7 +1082,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1094,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1107,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeReport) GetVolume() string {
@@ -1167,7 +1249,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1261,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1274,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetReportResponse) GetSnapshotTime() *timestamppb.Timestamp {
@@ -1327,7 +1409,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1421,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1434,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -1398,7 +1480,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1492,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1505,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -1462,7 +1544,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1474,7 +1556,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1487,7 +1569,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -1520,7 +1602,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1614,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1627,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -1557,7 +1639,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1651,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1664,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
 }
 
 // One event.
@@ -1614,7 +1696,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1626,7 +1708,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1639,7 +1721,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -1820,7 +1902,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1832,7 +1914,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1845,7 +1927,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -1957,7 +2039,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2051,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2064,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -2149,7 +2231,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2243,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2256,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -2219,7 +2301,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2313,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2326,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VerifyAuditRequest) GetVolume() string {
@@ -2284,7 +2366,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2378,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2391,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *VerifyAuditResponse) GetProblems() []string {
@@ -2380,7 +2462,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2474,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2487,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -2453,7 +2535,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2465,7 +2547,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2478,7 +2560,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -2564,7 +2646,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\fActivityStep\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x121\n" +
-	"\bactivity\x18\x02 \x01(\v2\x15.safefile.v1.ActivityR\bactivity\"\xb2\x05\n" +
+	"\bactivity\x18\x02 \x01(\v2\x15.safefile.v1.ActivityR\bactivity\"\xe1\x05\n" +
 	"\rReplicaReport\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
@@ -2583,7 +2665,14 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\bactivity\x18\r \x01(\v2\x15.safefile.v1.ActivityR\bactivity\x12(\n" +
 	"\x10calls_per_second\x18\x0e \x01(\x01R\x0ecallsPerSecond\x122\n" +
 	"\x15operations_per_second\x18\x0f \x01(\x01R\x13operationsPerSecond\x12'\n" +
-	"\x0fprocessor_cores\x18\x10 \x01(\x01R\x0eprocessorCores\"\xa6\x01\n" +
+	"\x0fprocessor_cores\x18\x10 \x01(\x01R\x0eprocessorCores\x12-\n" +
+	"\x05tasks\x18\x11 \x03(\v2\x17.safefile.v1.TaskReportR\x05tasks\"\x99\x01\n" +
+	"\n" +
+	"TaskReport\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
+	"\x03age\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03age\x12\x1b\n" +
+	"\twaits_for\x18\x03 \x01(\tR\bwaitsFor\x12-\n" +
+	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xa6\x01\n" +
 	"\vRedisReport\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
@@ -2772,7 +2861,7 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
 	(EventSeverity)(0),              // 1: safefile.v1.EventSeverity
@@ -2784,95 +2873,99 @@ var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(*Activity)(nil),                // 7: safefile.v1.Activity
 	(*ActivityStep)(nil),            // 8: safefile.v1.ActivityStep
 	(*ReplicaReport)(nil),           // 9: safefile.v1.ReplicaReport
-	(*RedisReport)(nil),             // 10: safefile.v1.RedisReport
-	(*VolumeReport)(nil),            // 11: safefile.v1.VolumeReport
-	(*GetReportResponse)(nil),       // 12: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 13: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 14: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 15: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 16: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 17: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 18: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 19: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 20: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 21: safefile.v1.ListAuditEventsResponse
-	(*VerifyAuditRequest)(nil),      // 22: safefile.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil),     // 23: safefile.v1.VerifyAuditResponse
-	(*DrainReplicaRequest)(nil),     // 24: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 25: safefile.v1.DrainReplicaResponse
-	nil,                             // 26: safefile.v1.ResultSummary.ReasonsEntry
-	nil,                             // 27: safefile.v1.GetReportResponse.IncidentsEntry
-	(*durationpb.Duration)(nil),     // 28: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
-	(*Incident)(nil),                // 30: safefile.v1.Incident
-	(ErrorReason)(0),                // 31: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 32: safefile.v1.Outcome
+	(*TaskReport)(nil),              // 10: safefile.v1.TaskReport
+	(*RedisReport)(nil),             // 11: safefile.v1.RedisReport
+	(*VolumeReport)(nil),            // 12: safefile.v1.VolumeReport
+	(*GetReportResponse)(nil),       // 13: safefile.v1.GetReportResponse
+	(*WatchEventsRequest)(nil),      // 14: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 15: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 16: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 17: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 18: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 19: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 20: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 21: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 22: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 23: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 24: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 25: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 26: safefile.v1.DrainReplicaResponse
+	nil,                             // 27: safefile.v1.ResultSummary.ReasonsEntry
+	nil,                             // 28: safefile.v1.GetReportResponse.IncidentsEntry
+	(*durationpb.Duration)(nil),     // 29: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
+	(*Incident)(nil),                // 31: safefile.v1.Incident
+	(ErrorReason)(0),                // 32: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 33: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	28, // 0: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	29, // 0: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
 	5,  // 1: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
-	26, // 2: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	27, // 2: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
 	6,  // 3: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
 	6,  // 4: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
 	5,  // 5: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
 	5,  // 6: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
-	29, // 7: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	30, // 7: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
 	7,  // 8: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
 	0,  // 9: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	29, // 10: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	29, // 11: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	30, // 10: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	30, // 11: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
 	7,  // 12: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
-	28, // 13: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	29, // 14: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
-	28, // 15: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
-	29, // 16: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	11, // 17: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	9,  // 18: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	10, // 19: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	29, // 20: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
-	7,  // 21: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
-	6,  // 22: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
-	6,  // 23: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
-	28, // 24: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
-	8,  // 25: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
-	27, // 26: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
-	1,  // 27: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 28: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 29: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	29, // 30: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	1,  // 31: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	30, // 32: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	14, // 33: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	15, // 34: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	20, // 35: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	16, // 36: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	17, // 37: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	29, // 38: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	29, // 39: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	29, // 40: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	31, // 41: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	32, // 42: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	20, // 43: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	29, // 44: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	29, // 45: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	28, // 46: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	4,  // 47: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	13, // 48: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	19, // 49: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	22, // 50: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	24, // 51: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	2,  // 52: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	12, // 53: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	18, // 54: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	21, // 55: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	23, // 56: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	25, // 57: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	3,  // 58: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	53, // [53:59] is the sub-list for method output_type
-	47, // [47:53] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	10, // 13: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
+	29, // 14: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
+	29, // 15: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
+	29, // 16: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	30, // 17: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	29, // 18: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	30, // 19: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	12, // 20: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	9,  // 21: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	11, // 22: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	30, // 23: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	7,  // 24: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	6,  // 25: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	6,  // 26: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	29, // 27: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	8,  // 28: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	28, // 29: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	1,  // 30: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 31: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 32: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	30, // 33: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	1,  // 34: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	31, // 35: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	15, // 36: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	16, // 37: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	21, // 38: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	17, // 39: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	18, // 40: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	30, // 41: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 42: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 43: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	32, // 44: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	33, // 45: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	21, // 46: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	30, // 47: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	30, // 48: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	29, // 49: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	4,  // 50: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	14, // 51: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	20, // 52: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	23, // 53: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	25, // 54: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	2,  // 55: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	13, // 56: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	19, // 57: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	22, // 58: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	24, // 59: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	26, // 60: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	3,  // 61: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	56, // [56:62] is the sub-list for method output_type
+	50, // [50:56] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -2884,7 +2977,7 @@ func file_safefile_v1_admin_service_proto_init() {
 	file_safefile_v1_errors_proto_init()
 	file_safefile_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_safefile_v1_admin_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_safefile_v1_admin_service_proto_msgTypes[16].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[17].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
@@ -2899,7 +2992,7 @@ func file_safefile_v1_admin_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

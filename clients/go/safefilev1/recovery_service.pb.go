@@ -3396,8 +3396,10 @@ type ApplyRetentionResponse struct {
 	HeldBack *durationpb.Duration `protobuf:"bytes,9,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
 	// How many deleted paths went with all their revisions.
 	PathsForgotten int64 `protobuf:"varint,10,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
+	Incomplete    string `protobuf:"bytes,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRetentionResponse) Reset() {
@@ -3498,6 +3500,13 @@ func (x *ApplyRetentionResponse) GetPathsForgotten() int64 {
 		return x.PathsForgotten
 	}
 	return 0
+}
+
+func (x *ApplyRetentionResponse) GetIncomplete() string {
+	if x != nil {
+		return x.Incomplete
+	}
+	return ""
 }
 
 // The revisions to purge.
@@ -5973,7 +5982,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12\x1c\n" +
-	"\tforgotten\x18\x05 \x01(\bR\tforgotten\"\xbd\x03\n" +
+	"\tforgotten\x18\x05 \x01(\bR\tforgotten\"\xdd\x03\n" +
 	"\x16ApplyRetentionResponse\x12%\n" +
 	"\x0erevisions_seen\x18\x01 \x01(\x03R\rrevisionsSeen\x12+\n" +
 	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12\x1f\n" +
@@ -5987,7 +5996,10 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\ttruncated\x18\b \x01(\bR\ttruncated\x126\n" +
 	"\theld_back\x18\t \x01(\v2\x19.google.protobuf.DurationR\bheldBack\x12'\n" +
 	"\x0fpaths_forgotten\x18\n" +
-	" \x01(\x03R\x0epathsForgotten\"\x96\x01\n" +
+	" \x01(\x03R\x0epathsForgotten\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\v \x01(\tR\n" +
+	"incomplete\"\x96\x01\n" +
 	"\x15PurgeRevisionsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +

@@ -84,4 +84,9 @@ const toReplica = ({ incarnation, status, status: { load }, figures }: ReportedR
     callsPerSecond: load?.callsPerSecond,
     operationsPerSecond: load?.operationsPerSecond,
     processorCores: load?.processorCores,
+    tasks: (load?.tasks ?? []).map(({ name, ageMs, awaited }) => ({
+      name,
+      age: toDuration(ageMs),
+      ...(awaited && { waitsFor: awaited.what, wait: toDuration(awaited.ms) }),
+    })),
   });

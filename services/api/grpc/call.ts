@@ -15,6 +15,7 @@ import {
   WatchRenewedError,
 } from "../../errors/index.js";
 import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
+import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
@@ -84,6 +85,7 @@ export interface CallsDependencies {
   error(error: unknown, method: string): void;
   /** Called for every failed call. */
   failed(failure: SafeOperationError, traceId: string): void;
+  readonly scheduler: Scheduler;
   /** Finds out who calls. Undefined when all callers are without a name. */
   readonly callers: Callers | undefined;
   /** Undefined when every caller may do everything. */
@@ -119,15 +121,11 @@ interface OpenCall {
   withdrawal: unknown;
 }
 
-/** How often silent calls are checked for credentials that have expired. Other streams are checked at each message. */
-const RECHECK_MS = 250;
-
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
 export class Calls {
   private underWay = 0;
   private readonly open = new Set<OpenCall>();
   private readonly callerLimits: CallerLimits;
-  private rechecking: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly limits: CallLimits,
@@ -149,12 +147,9 @@ export class Calls {
     }
   }
 
-  /** Ends the calls that their callers may no longer make. Called at once when a file of the settings has changed. */
+  /** Ends the calls that their callers may no longer make. Called regularly, and when a file of the settings has changed. */
   recheck(): void {
     for (const { admission } of this.open) void admission?.check();
-    if (this.open.size > 0) return;
-    clearInterval(this.rechecking);
-    this.rechecking = undefined;
   }
 
   /** Called when the time for draining is over. Stops all changes that have not reached the journal. */
@@ -225,9 +220,11 @@ export class Calls {
       const recorded = call.audit?.begin();
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
       renewal = this.scheduleRenewal(call);
-      const output = await handler(inputOf(call), contextOf(call));
-      if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
-      else this.answer(call, output);
+      await this.dependencies.scheduler.call(method.name, async () => {
+        const output = await handler(inputOf(call), contextOf(call));
+        if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
+        else this.answer(call, output);
+      });
     } catch (error) {
       this.fail(call, reasonOf(call) ?? behindAbort(error));
     } finally {
@@ -294,7 +291,6 @@ export class Calls {
       // Each of many changes is stopped by itself, and its answer must still be sent.
       if (!hasManyChanges(call.method)) call.ended.abort(reason);
     });
-    this.rechecking ??= setInterval(() => this.recheck(), RECHECK_MS).unref();
   }
 
   private checkVolume({ method, wire }: OpenCall): void {

@@ -23,7 +23,7 @@ export const applyRetention =
     // A mistyped path must not pass for one that has nothing to remove.
     if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
-    await history.catchUp(signal);
+    const incomplete = await history.catchUp(signal);
     const retained = await history.applyRetention({ path, dryRun, policies, trustsClock: trustClock, signal });
     const ranges = toRanges(retained.removed.filter((range) => rights.mayRead(range.path)));
     const removed = fitting(RevisionRangeSchema, ranges);
@@ -37,6 +37,7 @@ export const applyRetention =
       truncated: retained.isCut || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
+      incomplete,
       ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),
     };
   };

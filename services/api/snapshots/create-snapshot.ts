@@ -4,6 +4,7 @@ import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import type { CreateSnapshotRequest } from "#gen/snapshot_service_pb.js";
 import { DrainingError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
+import { currentTask } from "../../scheduler/task.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
@@ -37,7 +38,7 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
       while (await sleep(PROGRESS_MS, true, { signal: ended.signal }).catch(() => false)) {
         // The caller goes on at another replica, so a long capture does not hold up the stop of this one.
         if (mutations.isDraining) throw new DrainingError();
-        yield { progress };
+        yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };
       }
       const snapshot = await making;
       yield { progress, snapshot: toSnapshot(snapshot, context.rights), leftOut };

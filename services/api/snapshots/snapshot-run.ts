@@ -39,11 +39,8 @@ export class SnapshotRun {
     else if (path === "" || (await restores.isKnown(path))) uncaptured.add(path);
     else throw new PathNotFoundError({ path });
     progress.captured = true;
-    const onWait = (incarnation = ""): void => {
-      progress.awaitedIncarnation = incarnation;
-    };
     const left = { uncaptured: uncaptured.paths, leftOut: this.leftOutCount };
-    return await history.snapshotting.create(wish, left, { signal: call.signal, onWait });
+    return await history.snapshotting.create(wish, left, { signal: call.signal });
   }
 
   private count({ seen, added, changed, deleted, bytes }: CaptureProgress): void {

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Maintenance } from "../../history/compaction/maintenance.js";
 import { isClosed } from "../../history/coordination/members.js";
 import { hotAmong, Offer } from "../../history/coordination/offer.js";
@@ -12,6 +11,7 @@ import { discard, newTable, publish, rowsOf } from "../../history/writers/new-ta
 import { Tentative } from "../../history/writers/tentative.js";
 import { isIncarnationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
+import { waitForReplica } from "../../scheduler/waits.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Entry } from "../../volume/scan/scanner.js";
 import { type Batch, type Offered, PATHS_MAX } from "./batch.js";
@@ -25,12 +25,8 @@ import type { Tidings } from "./tidings.js";
 const OPERATION_PATHS_MAX = 1000;
 /** When an offer of so few paths fails, they go through the journal, where writers wait their turn. */
 const SHARE_MIN = 32;
-/** How long a batch lets a pack of another replica go first, and how often it looks. */
+/** How long a batch lets a pack of another replica go first. */
 const RIVAL_MS_MAX = 60_000;
-const RIVAL_LOOK_MS = 100;
-
-/** How long a batch lets a snapshot, or a state of the mirror, go first. */
-const INSTANT_MS_MAX = 32_000;
 
 /** What one swap has done. */
 interface Swapped {
@@ -46,8 +42,6 @@ export class Offering {
   private share = PATHS_MAX;
   private readonly throttle: Throttle;
   private waitedFor = "";
-  /** The instant that took too long, and that the next swap ends. */
-  private lateInstant: number | undefined;
 
   constructor(
     private readonly dependencies: CaptureDependencies,
@@ -64,10 +58,9 @@ export class Offering {
     for (let at = 0; at < batch.offered.length; ) {
       const some = batch.offered.slice(at, at + this.share);
       await this.yieldToRivals();
-      await this.yieldToInstant();
       try {
         const { recorded, outdated } = await this.tidings.around(() =>
-          history.maintain(this.request.signal, (run) => this.attempt(run, batch, some)),
+          history.maintain("batch of a capture", this.request.signal, (run) => this.attempt(run, batch, some)),
         );
         recorded.forEach(onRecorded);
         rest.push(...outdated);
@@ -90,30 +83,17 @@ export class Offering {
   private async yieldToRivals(): Promise<void> {
     const { volume, archive, incarnation } = this.dependencies;
     const generation = await archive.refresh();
-    for (const untilMs = performance.now() + RIVAL_MS_MAX; ; ) {
-      const names = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
-      let rival: string | undefined;
-      for (const name of names.filter((each) => numberOf(each) === generation && each !== this.waitedFor)) {
+    const look = async (): Promise<string | undefined> => {
+      if ((await archive.refresh()) !== generation) return undefined;
+      for (const name of (await volume.list(volume.control(PACKS_DIRECTORY))) ?? []) {
         const [, writer = ""] = name.split(".");
-        if (writer !== incarnation.id && isIncarnationId(writer) && !(await isClosed(volume, writer))) rival = name;
+        const isRival = numberOf(name) === generation && name !== this.waitedFor && writer !== incarnation.id;
+        if (isRival && isIncarnationId(writer) && !(await isClosed(volume, writer))) return name;
       }
-      const isLate = performance.now() > untilMs;
-      if (rival && isLate) this.waitedFor = rival;
-      if (!rival || isLate) return;
-      await sleep(RIVAL_LOOK_MS, undefined, { signal: this.request.signal });
-      if ((await archive.refresh()) !== generation) return;
-    }
-  }
-
-  /** An instant needs a compaction, so a batch must wait for it outside the maintenance of its replica. */
-  private async yieldToInstant(): Promise<void> {
-    const { manifests } = this.dependencies.archive;
-    for (const untilMs = performance.now() + INSTANT_MS_MAX; ; ) {
-      const { instant } = (await manifests.current()).manifest;
-      if (!instant || instant.id === this.lateInstant) return;
-      if (performance.now() > untilMs) this.lateInstant = instant.id;
-      else await sleep(RIVAL_LOOK_MS, undefined, { signal: this.request.signal });
-    }
+      return undefined;
+    };
+    const patience = { msMax: RIVAL_MS_MAX, signal: this.request.signal };
+    this.waitedFor = (await waitForReplica("pack", patience, look, (name) => name?.split(".")[1])) ?? this.waitedFor;
   }
 
   /** Throws OvertakenError. */
@@ -177,7 +157,6 @@ export class Offering {
       if (offer && (await offer.coldPaths()).length < paths.length) throw new OvertakenError();
       isHandedOver = true;
       await publish(dependencies, files, (now) => {
-        if (now.instant?.struck && now.instant.id !== this.lateInstant) throw new OvertakenError();
         const next = successorOf(offer?.close(now) ?? now, generation);
         // Retention has judged the new entries by the policies of `manifest`.
         if (JSON.stringify(now.policies) !== JSON.stringify(manifest.policies)) throw new OvertakenError();

@@ -1,6 +1,6 @@
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
-import { type RetentionPlan, sumOf } from "../retention/plan.js";
+import type { RetentionPlan } from "../retention/plan.js";
 import { hasExpired } from "../writers/new-pack.js";
 import { mergesOf } from "./merges.js";
 import { keptBytesOf, type Steps } from "./steps.js";
@@ -8,14 +8,6 @@ import { keptBytesOf, type Steps } from "./steps.js";
 /** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
-
-/** For a run that may get only its first rewrite. */
-export interface Turn {
-  /** Whether another caller waits for the maintenance. */
-  isAwaited(): boolean;
-  /** The packs of which most has expired come first, instead of the merge of the most packs. */
-  readonly isForExpired: boolean;
-}
 
 /** What the choice needs of the run to which it belongs. */
 interface Run {
@@ -33,7 +25,7 @@ export class DueRewrites {
   ) {}
 
   /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */
-  async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn) {
+  async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
     const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
@@ -48,10 +40,7 @@ export class DueRewrites {
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (steps.isTight)
       return groups.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
-    if (!turn) return groups;
-    const gainOf = (group: ListedPack[]): number =>
-      turn.isForExpired ? (sumOf(group.map(expiredIn))?.changes ?? 0) : group.length;
-    return groups.sort((left, right) => gainOf(right) - gainOf(left));
+    return groups;
   }
 
   /** Whether a pack alone is worth the copying in the background. */

@@ -30,6 +30,7 @@ export interface Run {
   readonly nowMs: number;
   readonly damaged: Set<string>;
   withRetries<T>(work: () => Promise<T>): Promise<T>;
+  pausably<T>(step: () => Promise<T>): Promise<T>;
   under<T>(manifest: Manifest, work: Promise<T>): Promise<T>;
   /** Removes the packs that no longer count. */
   removeSources(): Promise<void>;
@@ -149,7 +150,10 @@ export class Erasing {
           const sources = manifest.packs.filter((pack) => pack.name === name);
           if (sources.length === 0) throw new OvertakenError();
           const wanted = { sources, expired, isErasure: true, gathers: false, throttle, nowMs };
-          const { bytesFreed, replaced } = await run.under(manifest, rewrite(dependencies, manifest, wanted));
+          const { bytesFreed, replaced } = await run.under(
+            manifest,
+            run.pausably(() => rewrite(dependencies, manifest, wanted)),
+          );
           for (const [old, successor] of replaced) successors.set(old, successor.name);
           run.onRemoved(expired, bytesFreed, false);
           await run.sweep();

@@ -1,5 +1,6 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../../errors/index.js";
+import { retry } from "../../model/waiting.js";
+import { giveWay, pausably } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
 import { isFull } from "../../volume/spending.js";
@@ -21,7 +22,7 @@ import { buildHeads } from "../writers/build.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { mergeTables, tablesToMerge } from "../writers/table-merges.js";
 import { Compaction } from "./compaction.js";
-import { DueRewrites, type Turn } from "./due-rewrites.js";
+import { DueRewrites } from "./due-rewrites.js";
 import { Erasing } from "./erasing.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
 import { liveCopyOf } from "./salvage.js";
@@ -33,12 +34,10 @@ const RETRY_MS = 25;
 /** A pack of this size is written anew for a single deleted path. */
 const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 
-/** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
+/** The steps of one task over the history. Each may break off anywhere, and run beside those of another replica. */
 export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
-  /** Whether retention has left work undone, because another caller waited for its turn. */
-  hasGivenWay = false;
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
   private makeRoom: (() => Promise<unknown>) | undefined;
   readonly steps: Steps;
@@ -68,6 +67,7 @@ export class Maintenance {
       ...{ steps: this.steps, throttle: this.throttle, nowMs, damaged },
       withRetries: (work) => this.withRetries(work),
       under: (manifest, work) => this.under(manifest, work),
+      pausably: (step) => this.pausably(step),
       removeSources: () => this.removeSources(),
       sweep: () => this.sweep.run(nowMs),
       onRemoved: (changes, bytesFreed, isForgotten) => {
@@ -218,25 +218,28 @@ export class Maintenance {
   }
 
   survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
-    return this.under(plan.manifest, plan.survey(onExpired));
+    return this.under(
+      plan.manifest,
+      this.pausably(() => plan.survey(onExpired)),
+    );
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
-  async shrink(plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn): Promise<void> {
+  async shrink(plan: RetentionPlan | undefined, isEager: boolean): Promise<void> {
     const first = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
     if (first.packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
-    const groups = await this.due.of(first, plan, isEager, turn);
+    const groups = await this.due.of(first, plan, isEager);
     const failures: unknown[] = [];
     for (const group of groups) {
       const sources = this.latest(group);
-      // A large capture leaves minutes of merges, and would stand still for them. The next run has them again.
-      const isMere = group.length > 1 && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
-      if (group !== groups[0] && turn?.isAwaited() && (isMere || this.giveWay())) continue;
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
-          await this.under(manifest, this.replace(manifest, sources, plan, isEager));
+          await this.under(
+            manifest,
+            this.pausably(() => this.replace(manifest, sources, plan, isEager)),
+          );
         } catch (error) {
           if (error instanceof PackDamagedError || error instanceof PackMissingError) {
             // The group needs a pack that is beyond help, and waits for its backup.
@@ -256,11 +259,9 @@ export class Maintenance {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** False on a full volume, where all others need the room that retention makes. */
-  giveWay(): boolean {
-    if (this.steps.isTight) return false;
-    this.hasGivenWay = true;
-    return true;
+  /** Runs a step that only reads packs or replaces them. On a full volume it keeps the history: all need its room. */
+  private pausably<T>(step: () => Promise<T>): Promise<T> {
+    return this.steps.isTight ? step() : pausably(step);
   }
 
   /** `waiting` are the packs whose rewrites wait for this one. */
@@ -366,16 +367,19 @@ export class Maintenance {
 
   /** Begins `work` again when another writer was first, and with the reserve when the volume is full. */
   async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      this.signal?.throwIfAborted();
-      if (attempt > 1) await sleep(attempt * RETRY_MS);
-      try {
+    const { steps, signal } = this;
+    const mayPass = (error: unknown): boolean => error instanceof OvertakenError || steps.tighten(error);
+    const pauseMs = (attempt: number): number => (attempt > 1 ? attempt * RETRY_MS : 0);
+    try {
+      return await retry({ attemptsMax: ATTEMPTS_MAX, pauseMs, signal }, mayPass, async () => {
+        signal?.throwIfAborted();
+        if (!steps.isTight) await giveWay();
         return await work();
-      } catch (error) {
-        if (!(error instanceof OvertakenError) && !this.steps.tighten(error)) throw mapped(error);
-      }
+      });
+    } catch (error) {
+      if (!(error instanceof OvertakenError)) throw mapped(error);
+      throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
     }
-    throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
   }
 
   /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */

@@ -18,6 +18,9 @@ const NAME = /^draft\.([0-9A-Z]{26}\.[0-9]+)\.([0-9]+)\.rewrite$/;
 export const draftNameOf = (operation: OperationId, { erasures = 0 }: Manifest): string =>
   `${DRAFT}.${operation}.${erasures}.rewrite`;
 
+/** The drafts that this process is writing. Their task may pause, and the sweep of another task must leave them. */
+export const draftsUnderWay = new Set<string>();
+
 export const isRewriteDraft = (name: string): boolean => NAME.test(name);
 
 /** Whether `name` is a draft that began before an erasure. It may hold erased revisions, and can never count. */

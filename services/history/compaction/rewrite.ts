@@ -17,7 +17,7 @@ import { objectOf, objectsOf } from "../writers/loose.js";
 import { type Bytes, gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
 import { publish } from "../writers/new-table.js";
 import { halvesOf } from "./halves.js";
-import { bringForward, draftNameOf } from "./rewrite-draft.js";
+import { bringForward, draftNameOf, draftsUnderWay } from "./rewrite-draft.js";
 import { salvageTables } from "./salvage.js";
 
 /** A rewrite of more paths keeps the heap tight. */
@@ -96,6 +96,8 @@ async function replace(
   if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
   const operation = dependencies.incarnation.nextOperation();
   const name = draftNameOf(operation, manifest);
+  draftsUnderWay.add(name);
+  using _underWay = { [Symbol.dispose]: () => void draftsUnderWay.delete(name) };
   await using draft = await NewPack.begin(dependencies, manifest, 9, throttle, nowMs, operation, name);
   const { found, isNewlyLost } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
   const origin = { manifest, sources: names, going };

@@ -22,7 +22,7 @@ import { isMarkerOfAny } from "../writers/tentative.js";
 import { hasLostEnd } from "./lost-ends.js";
 import { Redundancy } from "./redundancy.js";
 import { keepUnrecorded } from "./remains.js";
-import { isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
+import { draftsUnderWay, isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
 
@@ -33,7 +33,8 @@ const SHARDS_PARALLEL = 8;
 
 /**
  * Removes what a durable manifest has made unnecessary (H7, H8). That stays unnecessary under every later manifest, so
- * a sweep may come late, break off, or run beside others. This replica must not be writing a pack meanwhile.
+ * a sweep may come late, break off, or run beside others. Any other pack that this replica is writing meanwhile is
+ * given up, unless it is the draft of a rewrite.
  *
  * A file that the manifest of the last sweep still needed has just been replaced, and goes. Any other was left by a crash
  * or has come from a backup. It goes only if it is redundant, and otherwise to `found/` (I19).
@@ -92,7 +93,7 @@ export class Sweep {
 
   private async isDeadDraft(name: string, { packs }: Manifest): Promise<boolean> {
     const [, writer] = name.split(".");
-    if (isRewriteDraft(name) && writer === this.dependencies.incarnation.id) return true;
+    if (isRewriteDraft(name) && writer === this.dependencies.incarnation.id) return !draftsUnderWay.has(name);
     if (!name.startsWith(`${DRAFT}.`) || !(await this.isOfClosed(writer))) return false;
     const unlisted = (await this.list(PACKS_DIRECTORY)).filter((each) => !packs.some((pack) => pack.name === each));
     return !isMarkerOfAny(name, unlisted);
@@ -107,7 +108,7 @@ export class Sweep {
     for (const pack of await this.list(PACKS_DIRECTORY)) {
       const [, writer] = pack.split(".");
       const mayCount = numberOf(pack) === generation || isRewriteDraft(pack);
-      isLeft ||= mayCount && (writer === incarnation.id || (await this.isOfClosed(writer)));
+      isLeft ||= mayCount && (writer === incarnation.id ? !draftsUnderWay.has(pack) : await this.isOfClosed(writer));
     }
     for (const each of await this.list(MANIFESTS))
       isLeft ||= numberOf(each) > numberOf(name) && (await this.isOfClosed(each.split(".")[1]));

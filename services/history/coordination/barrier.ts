@@ -1,6 +1,9 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { Serial } from "../../model/serial.js";
+import { type Patience, pause } from "../../model/waiting.js";
+import type { WaitName } from "../../scheduler/table.js";
+import { waitFor, waitForReplica } from "../../scheduler/waits.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { unlessFull } from "../../volume/spending.js";
@@ -9,7 +12,8 @@ import type { Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
 import { isClosed } from "./members.js";
 
-const LOOK_MS = 50;
+/** The pause between two barriers of one `settle`. */
+const PAUSE_MS = 50;
 
 /** By incarnation: up to which sequence its journal has to be packed. Infinity for one that is closed. */
 export type Goal = ReadonlyMap<IncarnationId, number>;
@@ -43,7 +47,7 @@ export const endPause = (manifests: Manifests, barrier: number): Promise<boolean
  * are beyond those checkpoints, and closed incarnations are wholly packed (docs/internals/cold-paths.md).
  */
 export class Barrier {
-  private noting: Promise<void> = Promise.resolve();
+  private readonly notes = new Serial();
   private sealedFor = 0;
   /** The newest barrier that `settle` has passed, and with it all earlier ones. */
   private settled = 0;
@@ -62,8 +66,7 @@ export class Barrier {
 
   /** This replica's part: looks for a new barrier, and notes it. */
   note(): Promise<void> {
-    this.noting = this.noting.catch(() => undefined).then(() => this.noteOnce());
-    return this.noting;
+    return this.notes.run(() => this.noteOnce());
   }
 
   private async noteOnce(): Promise<void> {
@@ -150,17 +153,28 @@ export class Barrier {
       if (!missing) break;
       if (performance.now() >= untilMs) throw missing;
       await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
-      await sleep(LOOK_MS, undefined, { signal });
+      await waitFor("note", () => pause(PAUSE_MS, signal));
     }
     this.settled = Math.max(this.settled, barrier);
   }
 
-  private async untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {
-    for (; ; await sleep(LOOK_MS, undefined, { signal })) {
+  /** Waits for all replicas to note `barrier`, this one included. Throws BarrierHeldError. */
+  untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {
+    return unlessHeld("note", { msMax: untilMs - performance.now(), signal }, async () => {
       await this.note();
-      const goal = await this.goalOf(barrier);
-      if (!(goal instanceof BarrierHeldError)) return goal;
-      if (performance.now() >= untilMs) throw goal;
-    }
+      return await this.goalOf(barrier);
+    });
   }
+}
+
+/** Repeats `look` while it finds a replica in the way. Throws that finding when the patience has ended. */
+export async function unlessHeld<T>(
+  wait: WaitName,
+  patience: Pick<Patience, "msMax" | "signal">,
+  look: () => Promise<T | BarrierHeldError>,
+): Promise<T> {
+  const replicaIn = (found: unknown) => (found instanceof BarrierHeldError ? found.incarnation : undefined);
+  const found = await waitForReplica(wait, patience, look, replicaIn);
+  if (found instanceof BarrierHeldError) throw found;
+  return found;
 }

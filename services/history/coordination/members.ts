@@ -1,6 +1,6 @@
 /** What the history has to know of the replicas that share the volume. */
 import type { IncarnationId } from "../../model/operation.js";
-import { isMember, membersOf, statMember } from "../../storage/journal/members.js";
+import { beatMs, isMember, membersOf } from "../../storage/journal/members.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { closedName, namesIn } from "../../storage/protocol/names.js";
 import type { Volume } from "../../volume/volume.js";
@@ -14,20 +14,6 @@ export async function olderMember(volume: Volume, format: number, members?: read
   for (const member of members ?? (await membersOf(volume)))
     if ((await formatKnownTo(volume, member)) < format) return member;
   return undefined;
-}
-
-/** Whether `own` is the oldest incarnation with a recent heartbeat. That spares double work and decides nothing. */
-export async function isOldest(volume: Volume, own: IncarnationId, silentMs: number): Promise<boolean> {
-  const ownMs = await beatMs(volume, own);
-  for (const member of await membersOf(volume))
-    if (member < own && (await beatMs(volume, member)) > ownMs - silentMs) return false;
-  return true;
-}
-
-/** The time of an incarnation's last heartbeat, by the volume's clock; 0 for none. */
-export async function beatMs(volume: Volume, incarnation: IncarnationId): Promise<number> {
-  const stats = await statMember(volume, incarnation);
-  return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
 }
 
 /** When an incarnation other than `own` was last on the volume, by the volume's clock; 0 if none ever was. */

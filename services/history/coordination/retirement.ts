@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { eachOf } from "../../model/each.js";
 import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
 import { removeOldBatons } from "../../old-formats/old-batons.js";
+import { waitForReplica } from "../../scheduler/waits.js";
 import {
   type Baton,
   BLANK,
@@ -24,9 +24,8 @@ import { isClosed } from "./members.js";
 
 /** The paths of one round. Their names are in memory until its barrier has passed. */
 const PATHS_MAX = 100_000;
-/** How many heartbeats a run on a full volume waits for the other replicas, and how often it looks. */
+/** How many heartbeats a run on a full volume waits for the other replicas. */
 const BEATS_MAX = 3;
-const LOOK_MS = 50;
 const PARALLEL = 16;
 /** After so many times `incarnationDeadMs` behind the same replica, an operator hears of it, and a new round begins. */
 const HELD_FACTOR = 6;
@@ -43,6 +42,8 @@ interface Round {
   readonly barrier: number;
   readonly noted: readonly Noted[];
   readonly shards: readonly string[];
+  /** Whether it has left batons to the next round. */
+  readonly isPartial: boolean;
   /**
    * The first goal stays. While replicas change one path in turn, their newest checkpoints are never wholly packed: the
    * last one has a record whose base lies behind another (H12).
@@ -59,9 +60,8 @@ interface Round {
 export class Retirement {
   /** How many batons this replica has retired. */
   retired = 0;
-  /** Whether the last round had to leave batons to the next one. */
-  isBehind = false;
-  private round: Round | undefined;
+  /** A round whose barrier had not passed when its task ended. No running task has it. */
+  private left: Round | undefined;
   private nextShard = 0;
 
   constructor(
@@ -69,25 +69,39 @@ export class Retirement {
     private readonly barrier: Barrier,
   ) {}
 
-  /** Runs `compact`, and retires what that allows. Only on a full volume it waits for other replicas: else the next run goes on. */
-  async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<void> {
-    for (let isFirst = true; ; isFirst = false) {
-      const isNew = !this.round;
-      const [prepared] = await Promise.allSettled([this.prepare(signal)]);
-      const goal = prepared.status === "fulfilled" ? prepared.value : undefined;
-      const isNoted = goal !== undefined && !(goal instanceof BarrierHeldError);
-      // Also after a failure: on a volume that is nearly full, compaction may make the room.
-      if (isFirst || isNoted) await compact();
-      if (prepared.status === "rejected") throw prepared.reason;
-      const { round } = this;
-      if (!goal || !round) return;
-      if (isNoted) round.goal = goal;
-      const held = isNoted ? await this.barrier.missing(goal) : goal;
-      if (held) return this.giveUpIfLate(round, held);
-      this.dependencies.barrierHeld(undefined);
-      this.round = undefined;
-      const retired = await this.retire(round, signal);
-      if (isNew && !(this.isBehind && retired > 0)) return;
+  /**
+   * Runs `compact`, and retires what that allows. Only on a full volume it waits for other replicas: else the next task
+   * goes on with the round. True if there are more batons than a round takes.
+   */
+  async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<boolean> {
+    let round = this.left;
+    this.left = undefined;
+    try {
+      for (let isFirst = true; ; isFirst = false) {
+        const isNew = !round;
+        const prepare = async () => {
+          round ??= await this.begin(signal);
+          return round && (await this.goalOf(round, signal));
+        };
+        const [prepared] = await Promise.allSettled([prepare()]);
+        const goal = prepared.status === "fulfilled" ? prepared.value : undefined;
+        const isNoted = goal !== undefined && !(goal instanceof BarrierHeldError);
+        // Also after a failure: on a volume that is nearly full, compaction may make the room.
+        if (isFirst || isNoted) await compact();
+        if (prepared.status === "rejected") throw prepared.reason;
+        if (!goal || !round) return false;
+        if (isNoted) round.goal = goal;
+        const held = isNoted ? await this.barrier.missing(goal) : goal;
+        if (held && this.isLate(round, held)) round = undefined;
+        if (held || !round) return round?.isPartial ?? false;
+        this.dependencies.barrierHeld(undefined);
+        const passed = round;
+        round = undefined;
+        const retired = await this.retire(passed, signal);
+        if (isNew && !(passed.isPartial && retired > 0)) return passed.isPartial;
+      }
+    } finally {
+      this.left ??= round;
     }
   }
 
@@ -104,40 +118,30 @@ export class Retirement {
     return true;
   }
 
-  /** For a replica that leaves the rounds to another one. */
+  /** Frees the memory of a round that no task goes on with, since another replica is on duty. */
   abandon(): void {
-    this.round = undefined;
-    this.isBehind = false;
+    this.left = undefined;
   }
 
-  private async prepare(signal?: AbortSignal) {
-    this.round ??= await this.begin(signal);
-    if (!this.round) return undefined;
-    await this.barrier.note();
+  private async goalOf({ barrier, goal: first }: Round, signal?: AbortSignal): Promise<Goal | BarrierHeldError> {
     const { reserve, limits } = this.dependencies;
-    const { barrier, goal: first } = this.round;
-    if (first) return first;
-    for (
-      const untilMs = performance.now() + BEATS_MAX * limits.heartbeatMs;
-      ;
-      await sleep(LOOK_MS, undefined, { signal })
-    ) {
-      const goal = await this.barrier.goalOf(barrier);
+    const look = async () => {
+      await this.barrier.note();
+      const goal = first ?? (await this.barrier.goalOf(barrier));
       // What fills the volume may be the batons, or the unsealed journal of another replica (I20).
-      if (!(goal instanceof BarrierHeldError) || performance.now() >= untilMs || !(await reserve.isPressed()))
-        return goal;
-    }
+      return { goal, awaited: goal instanceof BarrierHeldError && (await reserve.isPressed()) ? goal : undefined };
+    };
+    const patience = { msMax: BEATS_MAX * limits.heartbeatMs, signal };
+    return (await waitForReplica("note", patience, look, ({ awaited }) => awaited?.incarnation)).goal;
   }
 
-  private giveUpIfLate(round: Round, held: BarrierHeldError): void {
+  /** Reports a round that has waited too long for the same replica. */
+  private isLate(round: Round, held: BarrierHeldError): boolean {
     // Runs lie minutes apart, so a first look says nothing: that replica may just have started.
-    if (round.wait?.message !== held.message) {
-      round.wait = { message: held.message, sinceMs: performance.now() };
-      return;
-    }
-    if (performance.now() - round.wait.sinceMs < HELD_FACTOR * this.dependencies.limits.incarnationDeadMs) return;
-    this.dependencies.barrierHeld(held);
-    this.abandon();
+    if (round.wait?.message !== held.message) round.wait = { message: held.message, sinceMs: performance.now() };
+    const isLate = performance.now() - round.wait.sinceMs >= HELD_FACTOR * this.dependencies.limits.incarnationDeadMs;
+    if (isLate) this.dependencies.barrierHeld(held);
+    return isLate;
   }
 
   private async begin(signal?: AbortSignal): Promise<Round | undefined> {
@@ -155,11 +159,10 @@ export class Retirement {
       await removeOldBatons(this.dependencies, shard, names, signal);
       highest = Math.max(highest, await this.note(names.filter(isPathHash), noted));
     }
-    this.isBehind = shards.length < all.length;
     if (noted.length === 0) return void (await this.removeShards(shards));
     // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
     const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
-    return { barrier, noted, shards };
+    return { barrier, noted, shards, isPartial: shards.length < all.length };
   }
 
   /** Adds those of the paths to `noted` at which no operation is at work. Returns their highest epoch. */

@@ -1,6 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { Emitter } from "../../model/emitter.js";
 import type { OperationId } from "../../model/operation.js";
+import { Serial } from "../../model/serial.js";
+import { waitForReplica } from "../../scheduler/waits.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { orFromReserve } from "../../volume/spending.js";
@@ -19,11 +20,9 @@ const BATON_TEXT = "The name of this file says which manifest counts.\n";
 /** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
 const LOOKS_MAX = 20;
 const ATTEMPTS_MAX = 100;
-/** So long a capture or a large transaction lets a snapshot go first. Then it ends that instant, and commits. */
+/** A swap that would spoil an instant waits this long, and twice as long for each attempt that was spoiled before. */
 const INSTANT_WAIT_MS = 2_000;
-/** A patient swap waits twice as long after each spoiled attempt, or steady swaps would starve snapshots and the mirror. */
-const PATIENT_WAIT_MS_MAX = 32_000;
-const INSTANT_LOOK_MS = 20;
+const INSTANT_WAIT_MS_MAX = 32_000;
 
 /** A manifest, and its name: `<epoch>.<operation>`, or "" on a volume that has none yet. */
 export interface Current {
@@ -32,6 +31,9 @@ export interface Current {
 }
 
 type Change = (manifest: Manifest) => Promise<Manifest | undefined> | Manifest | undefined;
+
+const instantWaitMsOf = ({ instant }: Manifest): number =>
+  Math.min(INSTANT_WAIT_MS_MAX, INSTANT_WAIT_MS * 2 ** (instant?.spoiled ?? 0));
 
 /** The number with which the name of a manifest or a pack begins. */
 export const numberOf = (name: string): number => Number.parseInt(name, 10);
@@ -50,7 +52,7 @@ const copiesOf = (name: string, directory = MANIFESTS): string[] => [
  */
 export class Manifests {
   private seen: Current = { name: "", manifest: EMPTY };
-  private updating: Promise<unknown> = Promise.resolve();
+  private readonly swaps = new Serial();
   /** The newest manifest that this replica has made durable. */
   private synced = "";
   /** Manifests up to this epoch are out of date. */
@@ -152,21 +154,22 @@ export class Manifests {
 
   /**
    * Replaces the manifest by what `change` makes of it, durably; false if that returns undefined. `change` is called
-   * again when another writer was first, or when the reply to the rename was lost. `isPatient` is for a caller
-   * that holds nothing for which a snapshot has to wait.
+   * again when another writer was first, or when the reply to the rename was lost. A change that would spoil a struck
+   * instant lets that go first, for a time.
    */
-  async update(change: Change, { isPatient = false } = {}): Promise<boolean> {
-    for (const beganMs = performance.now(); ; await sleep(INSTANT_LOOK_MS)) {
-      const spoiled = (isPatient && this.known.manifest.instant?.spoiled) || 0;
-      const waitMs = Math.min(PATIENT_WAIT_MS_MAX, INSTANT_WAIT_MS * 2 ** spoiled);
-      // It waits outside the queue, in which the swaps of the snapshot may stand.
-      const updated = await this.swap(change, performance.now() < beganMs + waitMs);
+  async update(change: Change): Promise<boolean> {
+    for (const beganMs = performance.now(); ; ) {
+      const leftMs = (): number => beganMs + instantWaitMsOf(this.known.manifest) - performance.now();
+      const updated = await this.swap(change, leftMs() > 0);
       if (updated !== "waits") return updated;
+      // It waits outside the queue, in which the swaps of the snapshot may stand.
+      const makerIn = ({ manifest: { instant } }: Current) => (instant?.struck ? instant.incarnation : undefined);
+      await waitForReplica("instant", { msMax: leftMs() }, () => this.current(), makerIn);
     }
   }
 
   private swap(change: Change, mayWait: boolean): Promise<boolean | "waits"> {
-    const updated = this.updating.then(async () => {
+    return this.swaps.run(async () => {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const seen = await this.current();
         const changed = await change(seen.manifest);
@@ -186,8 +189,6 @@ export class Manifests {
       }
       throw new Error(`the baton of the history moved away ${ATTEMPTS_MAX} times`);
     });
-    this.updating = updated.catch(() => undefined);
-    return updated;
   }
 
   /** Returns the copies of the manifest that were damaged or missing. With `renews`, a new one replaces them. */

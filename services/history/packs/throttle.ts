@@ -1,4 +1,5 @@
 import { yieldIfDue } from "../../model/event-loop.js";
+import { giveWayIfPausable } from "../../scheduler/waits.js";
 
 /** Timers are no more exact than this, so a shorter wait is added to the next one. */
 const WAIT_MS_MIN = 2;
@@ -25,7 +26,7 @@ export class Throttle {
       await new Promise((resolve) => setTimeout(resolve, Math.min(WAIT_MS_MAX, this.paidUntilMs - performance.now())));
       this.signal?.throwIfAborted();
     }
-    await yieldIfDue();
+    await (giveWayIfPausable() ?? yieldIfDue());
     this.signal?.throwIfAborted();
   }
 }

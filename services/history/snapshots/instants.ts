@@ -1,13 +1,11 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { type Barrier, BarrierHeldError } from "../coordination/barrier.js";
+import { type Barrier, BarrierHeldError, unlessHeld } from "../coordination/barrier.js";
 import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
-import { Turns } from "../turns.js";
 
 /** A replica that dies, or a capture that ends a batch, spoils an attempt. */
 const ATTEMPTS_MAX = 20;
@@ -15,16 +13,12 @@ const ATTEMPTS_MAX = 20;
 const WAIT_MS_MAX = 600_000;
 /** How often packing may end short of the instant. All its records are resolved, so only damage holds it up. */
 const PACKINGS_MAX = 3;
-/** The pause between two looks grows from the first to the second. */
-const LOOK_MS = [4, 100] as const;
 
 export interface InstantSteps {
   /** Packs what is resolved. */
   compact(): Promise<void>;
   /** Makes the swap that ends the instant, from a manifest that has exactly the changes before it. */
   use(manifest: Manifest, id: number): Manifest;
-  /** Hears for which replica it waits. */
-  onWait?(incarnation: IncarnationId | undefined): void;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -42,10 +36,7 @@ type Ends = ReadonlyMap<string, number>;
  * No writer waits for another replica, and no clock or lease takes part. Any replica may end an instant at any step.
  */
 export class Instants {
-  private readonly turns = new Turns();
   private isTaking = false;
-  /** Whether this replica takes an instant in place of a spoiled one. */
-  isRepeating = false;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -54,13 +45,10 @@ export class Instants {
 
   /** Throws BarrierHeldError. */
   take(steps: InstantSteps): Promise<void> {
-    if (this.turns.size > 0) steps.onWait?.(this.dependencies.incarnation.id);
-    return this.turns.run(steps.signal, async () => {
-      using _repeats = { [Symbol.dispose]: () => (this.isRepeating = false) };
+    return this.dependencies.scheduler.run("instant", steps.signal, async () => {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
         this.isTaking = true;
-        this.isRepeating = attempt > 0;
         try {
           if (await this.attempt(steps, attempt)) return;
         } finally {
@@ -86,15 +74,13 @@ export class Instants {
   /** False if the instant was spoiled. */
   private async attempt(steps: InstantSteps, spoiled: number): Promise<boolean> {
     const { manifests } = this.dependencies.archive;
-    const id = await this.until(steps, () => this.announce(spoiled));
-    const goal = await this.until(steps, async () => {
-      await this.barrier.note();
-      return await this.barrier.goalOf(id);
-    });
+    const patience = { msMax: WAIT_MS_MAX, signal: steps.signal };
+    const id = await unlessHeld("instant", patience, () => this.announce(spoiled));
+    const goal = await this.barrier.untilNoted(id, performance.now() + WAIT_MS_MAX, steps.signal);
     const struck = await this.strike(id);
     if (!struck) return false;
     const closed = [...goal].filter(([, sequence]) => !Number.isFinite(sequence));
-    const ends = await this.until(steps, () => this.endsOf(id, struck, new Map(closed)));
+    const ends = await unlessHeld("note", patience, () => this.endsOf(id, struck, new Map(closed)));
     if (!ends) return false;
     for (let packings = 1; ; packings++) {
       await steps.compact();
@@ -161,17 +147,6 @@ export class Instants {
       else if (members.includes(each)) return new BarrierHeldError(each, "noted");
     }
     return ends;
-  }
-
-  private async until<T>({ signal, onWait }: InstantSteps, look: () => Promise<T | BarrierHeldError>): Promise<T> {
-    const untilMs = performance.now() + WAIT_MS_MAX;
-    for (let pauseMs: number = LOOK_MS[0]; ; pauseMs = Math.min(LOOK_MS[1], 1.5 * pauseMs)) {
-      const found = await look();
-      onWait?.(found instanceof BarrierHeldError ? found.incarnation : undefined);
-      if (!(found instanceof BarrierHeldError)) return found;
-      if (performance.now() >= untilMs) throw found;
-      await sleep(pauseMs, undefined, { signal });
-    }
   }
 }
 

@@ -1,7 +1,7 @@
 import { LimitExceededError, SnapshotExistsError } from "../../errors/index.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { beatMs } from "../../storage/journal/members.js";
 import type { Barrier } from "../coordination/barrier.js";
-import { beatMs } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { withoutExpired, withoutSnapshots } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
@@ -48,7 +48,7 @@ export class Snapshots {
   async create(
     wish: SnapshotWish,
     left: Pick<Snapshot, "uncaptured" | "leftOut">,
-    { signal, onWait }: Pick<InstantSteps, "signal" | "onWait"> = {},
+    { signal }: Pick<InstantSteps, "signal"> = {},
   ): Promise<Snapshot> {
     const { volume, incarnation, time, batons } = this.dependencies;
     if (!batons.cold.isOn) await this.upkeep.upgrade(signal);
@@ -67,7 +67,7 @@ export class Snapshots {
       assertRoom(snapshots);
       return { ...manifest, snapshots };
     };
-    await this.instants.take({ compact: () => this.upkeep.compact(signal), use, signal, ...(onWait && { onWait }) });
+    await this.instants.take({ compact: () => this.upkeep.compact(signal), use, signal });
     return made as Snapshot;
   }
 

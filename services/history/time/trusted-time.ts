@@ -1,11 +1,11 @@
 import { uptime } from "node:os";
 import { z } from "zod";
 import type { IncarnationId } from "../../model/operation.js";
-import { touchMember } from "../../storage/journal/members.js";
+import { beatMs, touchMember } from "../../storage/journal/members.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
-import { beatMs, lastSeenMs } from "../coordination/members.js";
+import { lastSeenMs } from "../coordination/members.js";
 import { jumpsAfter, sizeOf } from "./jumps.js";
 
 /** A pause that no monotonic clock has measured, such as a restart of the host, is believed up to this length. */

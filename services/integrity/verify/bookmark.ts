@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
@@ -18,7 +19,9 @@ export type Progress = z.infer<typeof Progress>;
 const Bookmark = z.object({
   /** When the last verification of the whole store ended. */
   endedMs: z.number(),
-  /** When the replica that is verifying last gave a sign; 0 when none is. */
+  /** The replica that is verifying, which is on duty (scheduler/duty.ts). */
+  holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
+  /** When it last gave a sign; 0 when none is verifying. Replicas before 0.4.0 go by this. */
   beatMs: z.number(),
   unfinished: Progress.optional(),
 });

@@ -1,5 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import { isOnDuty } from "../../scheduler/duty.js";
 import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import type { VerifyDependencies } from "./scope.js";
@@ -7,13 +8,14 @@ import { Verification, type VerificationOptions } from "./verification.js";
 
 const PROGRESS_MS = 250;
 const BEAT_MS = 5_000;
-/** How often a replica looks whether a verification is due, and after how much silence it takes one over. */
-const LOOK_MS = 60_000;
+/** A replica that has just started has enough to do. */
+const FIRST_MS_MAX = 30_000;
 
 export interface VerifyLimits {
   readonly verifyMs: number;
   readonly verifyBytesPerSecond: number;
   readonly recordBytesMax: number;
+  readonly incarnationDeadMs: number;
 }
 
 export interface VerifyRequest extends Omit<VerificationOptions, "recordBytesMax"> {
@@ -46,20 +48,21 @@ export class Verifier {
     private readonly told: { verified(counts: Counts): void; warn(what: string, error: unknown): void },
   ) {}
 
-  /** How often to call `runIfDue`. */
-  get lookMs(): number {
-    return Math.min(LOOK_MS, this.limits.verifyMs || LOOK_MS);
-  }
-
   async runIfDue(signal: AbortSignal): Promise<void> {
-    const { verifyMs } = this.limits;
-    // A replica that has just started has enough to do.
-    if (verifyMs === 0 || performance.now() - this.startMs < this.lookMs / 2) return;
-    const { endedMs, beatMs } = await readBookmark(this.dependencies);
+    const { dependencies, limits } = this;
+    const { verifyMs } = limits;
+    if (verifyMs === 0 || performance.now() - this.startMs < Math.min(FIRST_MS_MAX, verifyMs / 2)) return;
+    const bookmark = await readBookmark(dependencies);
     // A time far ahead comes from a wrong clock, and must not put off verification until then.
-    const isRecent = (timeMs: number, spanMs: number): boolean => Math.abs(Date.now() - timeMs) < spanMs;
-    if (this.running || isRecent(endedMs, verifyMs) || isRecent(this.endedMs, verifyMs) || isRecent(beatMs, LOOK_MS))
-      return;
+    const isRecent = (timeMs: number): boolean => Math.abs(Date.now() - timeMs) < verifyMs;
+    if (this.running || isRecent(bookmark.endedMs) || isRecent(this.endedMs)) return;
+    const take = () =>
+      writeBookmark(dependencies, this.held(bookmark)).then(
+        () => true,
+        () => false,
+      );
+    // A caller may have begun one meanwhile.
+    if (!(await isOnDuty({ ...dependencies, limits }, { holder: bookmark.holder, take })) || this.running) return;
     for await (const _event of this.verify({ tree: "", dryRun: false, resume: true, bytesPerSecond: 0, signal }, true));
   }
 
@@ -96,7 +99,7 @@ export class Verifier {
       for await (const finding of ticking(run.findings(), stop)) {
         if (isWhole && performance.now() - savedMs >= BEAT_MS) {
           savedMs = performance.now();
-          await this.save({ ...bookmark, beatMs: Date.now() });
+          await this.save(this.held(bookmark));
         }
         if (finding && !request.dryRun) this.record(finding);
         yield finding ? { finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
@@ -122,6 +125,10 @@ export class Verifier {
       { kind, path, revision, message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.` },
       `verify ${key}`,
     );
+  }
+
+  private held(bookmark: Bookmark): Bookmark {
+    return { ...bookmark, holder: this.dependencies.incarnation.id, beatMs: Date.now() };
   }
 
   private save(bookmark: Bookmark): Promise<void> {

@@ -33,6 +33,12 @@ const ReplicaStatus = z.object({
       callsPerSecond: amount,
       operationsPerSecond: amount,
       processorCores: amount,
+      /** Missing for a replica before 0.4.0. */
+      tasks: z
+        .array(
+          z.object({ name: z.string(), ageMs: count, awaited: z.object({ what: z.string(), ms: count }).optional() }),
+        )
+        .optional(),
     })
     .optional(),
 });

@@ -1,5 +1,6 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { VERSION } from "../../model/version.js";
+import type { TaskStatus } from "../../scheduler/scheduler.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures, type Group, takeFigures } from "../telemetry/figures.js";
 import { HOUR_MS, MINUTE_MS, pageName, type ReplicaStatus, type ReportPage, startOf, WINDOW_MS_MAX } from "./page.js";
@@ -20,6 +21,7 @@ export interface Gauges {
   readonly waiting: number;
   readonly streams: number;
   readonly restores: number;
+  readonly tasks?: TaskStatus[];
 }
 
 /** Sorts the figures of this replica into minutes, and keeps them on the volume, where all replicas read them. */

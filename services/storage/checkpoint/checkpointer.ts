@@ -11,9 +11,6 @@ export interface CheckpointLimits {
   readonly checkpointBytes: number;
 }
 
-/** The longest time between two looks at the journal's growth. */
-const LOOK_MS_MAX = 200;
-
 /**
  * Writes a checkpoint regularly: up to where this replica's journal is resolved, so that a replay after a power cut has
  * little to read. It writes one at a time, and none when nothing is new.
@@ -25,9 +22,7 @@ export class Checkpointer {
   private instant: Checkpoint["instant"];
   private last: JournalEnd = { sequence: 0, segment: 1, offset: 0, bytes: 0 };
   private writing: Promise<void> = Promise.resolve();
-  private timer: NodeJS.Timeout | undefined;
-  private dueMs = 0;
-  private isAtWork = false;
+  private dueMs: number | undefined;
 
   constructor(
     private readonly journals: Journals,
@@ -53,17 +48,16 @@ export class Checkpointer {
     if (id !== this.instant?.id) this.instant = { id, sequence: this.writer.end.sequence };
   }
 
-  /** Writes a checkpoint whenever one is due, until `stop`. */
-  start(): void {
-    const { checkpointMs } = this.limits;
+  async runIfDue(): Promise<void> {
+    const { checkpointMs, checkpointBytes } = this.limits;
+    this.dueMs ??= performance.now() + checkpointMs;
+    if (this.openOperations.end.bytes - this.last.bytes < checkpointBytes && performance.now() < this.dueMs) return;
+    await this.run().catch(this.onError);
     this.dueMs = performance.now() + checkpointMs;
-    this.timer = setInterval(() => this.look(), Math.min(checkpointMs, LOOK_MS_MAX));
-    this.timer.unref();
   }
 
   /** Writes the last checkpoint; a `final` one, if everything is resolved, leaves nothing for a replay to read. */
   async stop(which: "next" | "final"): Promise<void> {
-    clearInterval(this.timer);
     await this.run(which).catch(this.onError);
   }
 
@@ -71,19 +65,6 @@ export class Checkpointer {
   run(which: "next" | "final" = "next"): Promise<void> {
     this.writing = this.writing.catch(() => undefined).then(() => this.write(which));
     return this.writing;
-  }
-
-  private look(): void {
-    const { checkpointMs, checkpointBytes } = this.limits;
-    const isLarge = this.openOperations.end.bytes - this.last.bytes >= checkpointBytes;
-    if (this.isAtWork || (!isLarge && performance.now() < this.dueMs)) return;
-    this.isAtWork = true;
-    this.run()
-      .catch(this.onError)
-      .finally(() => {
-        this.isAtWork = false;
-        this.dueMs = performance.now() + checkpointMs;
-      });
   }
 
   private async write(which: "next" | "final"): Promise<void> {

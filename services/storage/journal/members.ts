@@ -22,6 +22,12 @@ export async function atMember<T>(
 export const statMember = (volume: Volume, incarnation: IncarnationId): Promise<Stat | undefined> =>
   atMember(volume, incarnation, (name) => volume.stat(name));
 
+/** The time of an incarnation's last heartbeat, by the volume's clock; 0 for none. */
+export async function beatMs(volume: Volume, incarnation: IncarnationId): Promise<number> {
+  const stats = await statMember(volume, incarnation);
+  return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
+}
+
 /** Past the caches of a network volume. */
 export const isMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
   atMember(volume, incarnation, (name) => volume.isThere(name));

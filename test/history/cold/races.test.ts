@@ -31,7 +31,7 @@ const raise = (core: Core, agrees: () => Promise<unknown> = async () => true) =>
   );
 
 /** One run of retirement in which this core packs nothing. */
-const retireOnly = (core: Core): Promise<void> => core.history.retirement.around(async () => undefined);
+const retireOnly = (core: Core) => core.history.retirement.around(async () => undefined);
 
 /** Retires, and leaves `behind` with a manifest from before the compaction. */
 async function retireBehind(core: Core, behind: Core): Promise<void> {

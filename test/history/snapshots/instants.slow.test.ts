@@ -106,13 +106,13 @@ test("a capture gives way to an instant that is struck while it writes its batch
   await writeFile(`${world.root}/outside`, "written before the snapshot");
   const maintain = core.history.maintain.bind(core.history);
   let making: Promise<Snapshot> | undefined;
-  t.mock.method(core.history, "maintain", ((signal, work) =>
-    maintain(signal, async (run, aside) => {
+  t.mock.method(core.history, "maintain", ((task, signal, work) =>
+    maintain(task, signal, async (run) => {
       if (!making) {
-        making = snap(core, "s");
+        making = core.scheduler.start("snapshot", () => snap(core, "s"));
         await until(() => instantOf(core)?.struck !== undefined);
       }
-      return await work(run, aside);
+      return await work(run);
     })) as typeof maintain);
   await core.captures.capture({ tree: "outside" as FilePath });
   assert.equal(await textIn(core, await (making ?? assert.fail("no batch")), "outside"), undefined);

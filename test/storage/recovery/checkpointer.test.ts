@@ -8,10 +8,11 @@ import { type Core, ioError, World } from "../../support/core.js";
 const LONG_MS = 3_600_000;
 const WAIT_MS = 20_000;
 
-async function untilSequence({ checkpoints, incarnation }: Core, sequence: number): Promise<void> {
+async function untilSequence({ checkpoints, checkpointer, incarnation }: Core, sequence: number): Promise<void> {
   const deadlineMs = performance.now() + WAIT_MS;
   while ((await checkpoints.read(incarnation.id))?.at.sequence !== sequence) {
     assert(performance.now() < deadlineMs, `no checkpoint at ${sequence}`);
+    await checkpointer.runIfDue();
     await sleep(10);
   }
 }
@@ -23,7 +24,6 @@ test("a checkpoint is written when its time has come, again after a failed one, 
     config: { checkpointMs: 20 },
     tamper: { syncAll: async (real) => (failures-- > 0 ? Promise.reject(ioError("EIO")) : real.syncAll()) },
   });
-  core.checkpointer.start();
   await core.write("f", "one");
   await untilSequence(core, 1);
   assert.equal(core.logged.length, 2, "each failure is told");
@@ -37,9 +37,8 @@ test("a checkpoint is written when its time has come, again after a failed one, 
 test("a checkpoint is written as soon as the journal has grown enough, and not before", async (t) => {
   const world = await World.start(t);
   const core = await world.core({ config: { checkpointMs: LONG_MS, checkpointBytes: 20_000 } });
-  core.checkpointer.start();
   await core.write("f", "x".repeat(5_000));
-  await sleep(500); // Longer than the checkpointer's interval, but nothing is due.
+  await core.checkpointer.runIfDue();
   assert.equal(await core.checkpoints.read(core.incarnation.id), undefined);
   await core.write("f", "x".repeat(20_000));
   await untilSequence(core, 2);

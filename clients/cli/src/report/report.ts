@@ -4,7 +4,7 @@ import { AdminService, type GetReportResponse, GetReportResponseSchema } from "@
 import { InvalidArgumentError } from "commander";
 import type { CommandContext } from "../command-context.js";
 import { parseTimeout } from "../when.js";
-import { activityLines, replicaLines, resultLines, stateLines } from "./sections.js";
+import { activityLines, replicaLines, resultLines, stateLines, taskLines } from "./sections.js";
 
 const NAMED_WINDOWS = new Map(Object.entries({ hour: "1h", day: "1d", week: "7d", "1w": "7d" }));
 
@@ -36,6 +36,9 @@ export function reportDocument(answer: GetReportResponse): object {
 export async function report(context: CommandContext, flags: { window: number; series?: boolean }): Promise<void> {
   const { output } = context;
   const answer = await fetchReport(context, flags.window, flags.series ?? !output.json);
-  const lines = [stateLines, activityLines, resultLines, replicaLines].flatMap((section) => ["", ...section(answer)]);
+  const lines = [stateLines, activityLines, resultLines, replicaLines, taskLines].flatMap((section) => [
+    "",
+    ...section(answer),
+  ]);
   await output.result(reportDocument(answer), ...lines.slice(1));
 }

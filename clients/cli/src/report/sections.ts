@@ -1,4 +1,5 @@
 /** The parts of a report as lines for people. */
+import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import { type DurationSummary, type GetReportResponse, ReplicaState, type ResultSummary } from "@safefile/client";
 import { count } from "../command-context.js";
 import { shownName } from "../names.js";
@@ -118,6 +119,25 @@ export function replicaLines({ replicas }: GetReportResponse): string[] {
     size(activity?.memoryBytesMax),
   ]);
   return table([["REPLICA", "HOST", "VERSION", "STATE", "CALLS", "SUCCESS", "P99", "CPU", "MEMORY"], ...rows], 4);
+}
+
+/** The long calls and background work under way, as of each replica's last report. */
+export function taskLines({ replicas }: GetReportResponse): string[] {
+  const seconds = (duration: Duration | undefined): string =>
+    `${(duration ? durationMs(duration) / 1_000 : 0).toFixed(1)} s`;
+  const rows = replicas.flatMap(({ host, incarnation, tasks }) =>
+    tasks.map(({ name, age, waitsFor, wait }) =>
+      [
+        `${host}/${incarnation.slice(-4)}`,
+        name,
+        seconds(age),
+        waitsFor ? `has waited ${seconds(wait)} for ${waitsFor}` : "runs",
+      ].map((text) => shownName(text)),
+    ),
+  );
+  return rows.length > 0
+    ? table([["REPLICA", "TASK", "AGE", "STATE"], ...rows], 4)
+    : ["No long call or background work is under way."];
 }
 
 /** What each replica does now. The end of its id tells it from others on its host. */

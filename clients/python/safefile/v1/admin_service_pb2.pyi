@@ -141,7 +141,7 @@ class ActivityStep(_message.Message):
     def __init__(self, start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ...) -> None: ...
 
 class ReplicaReport(_message.Message):
-    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes", "activity", "calls_per_second", "operations_per_second", "processor_cores")
+    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes", "activity", "calls_per_second", "operations_per_second", "processor_cores", "tasks")
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -158,6 +158,7 @@ class ReplicaReport(_message.Message):
     CALLS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     OPERATIONS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     PROCESSOR_CORES_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
     incarnation: str
     host: str
     version: str
@@ -174,7 +175,20 @@ class ReplicaReport(_message.Message):
     calls_per_second: float
     operations_per_second: float
     processor_cores: float
-    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., calls_per_second: _Optional[float] = ..., operations_per_second: _Optional[float] = ..., processor_cores: _Optional[float] = ...) -> None: ...
+    tasks: _containers.RepeatedCompositeFieldContainer[TaskReport]
+    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., calls_per_second: _Optional[float] = ..., operations_per_second: _Optional[float] = ..., processor_cores: _Optional[float] = ..., tasks: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ...) -> None: ...
+
+class TaskReport(_message.Message):
+    __slots__ = ("name", "age", "waits_for", "wait")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    AGE_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FOR_FIELD_NUMBER: _ClassVar[int]
+    WAIT_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    age: _duration_pb2.Duration
+    waits_for: str
+    wait: _duration_pb2.Duration
+    def __init__(self, name: _Optional[str] = ..., age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., waits_for: _Optional[str] = ..., wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class RedisReport(_message.Message):
     __slots__ = ("address", "role", "reachable", "voting", "latency")

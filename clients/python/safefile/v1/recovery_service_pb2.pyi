@@ -583,7 +583,7 @@ class RevisionRange(_message.Message):
     def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., forgotten: _Optional[bool] = ...) -> None: ...
 
 class ApplyRetentionResponse(_message.Message):
-    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back", "paths_forgotten")
+    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back", "paths_forgotten", "incomplete")
     REVISIONS_SEEN_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     BYTES_FREED_FIELD_NUMBER: _ClassVar[int]
@@ -594,6 +594,7 @@ class ApplyRetentionResponse(_message.Message):
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     HELD_BACK_FIELD_NUMBER: _ClassVar[int]
     PATHS_FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     revisions_seen: int
     revisions_removed: int
     bytes_freed: int
@@ -604,7 +605,8 @@ class ApplyRetentionResponse(_message.Message):
     truncated: bool
     held_back: _duration_pb2.Duration
     paths_forgotten: int
-    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ...) -> None: ...
+    incomplete: str
+    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ..., incomplete: _Optional[str] = ...) -> None: ...
 
 class PurgeRevisionsRequest(_message.Message):
     __slots__ = ("volume", "path", "revision", "recursive", "dry_run")

@@ -1013,6 +1013,25 @@ pub struct ReplicaReport {
     /// How many processor cores it kept busy, over the last few seconds.
     #[prost(double, tag="16")]
     pub processor_cores: f64,
+    /// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
+    #[prost(message, repeated, tag="17")]
+    pub tasks: ::prost::alloc::vec::Vec<TaskReport>,
+}
+/// A long call or a piece of background work that is under way.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TaskReport {
+    /// Its name, such as "snapshot" or "compaction". For people: names may change.
+    #[prost(string, tag="1")]
+    pub name: ::prost::alloc::string::String,
+    /// How long ago it began.
+    #[prost(message, optional, tag="2")]
+    pub age: ::core::option::Option<::prost_types::Duration>,
+    /// What it waits for, in words. Empty while it runs.
+    #[prost(string, tag="3")]
+    pub waits_for: ::prost::alloc::string::String,
+    /// How long it has waited for that. Unset while it runs.
+    #[prost(message, optional, tag="4")]
+    pub wait: ::core::option::Option<::prost_types::Duration>,
 }
 /// One Redis server, as the replica that answers sees it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4396,6 +4415,9 @@ pub struct ApplyRetentionResponse {
     /// How many deleted paths went with all their revisions.
     #[prost(int64, tag="10")]
     pub paths_forgotten: i64,
+    /// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
+    #[prost(string, tag="11")]
+    pub incomplete: ::prost::alloc::string::String,
 }
 /// The revisions to purge.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

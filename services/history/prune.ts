@@ -1,0 +1,87 @@
+import type { FilePath } from "../model/path.js";
+import type { Maintenance } from "./compaction/maintenance.js";
+import type { HistoryDependencies } from "./dependencies.js";
+import { forgetsAny } from "./manifest/deleted.js";
+import type { Policy } from "./manifest/policy.js";
+import { livesOn } from "./retention/move-links.js";
+import type { RetentionPlan } from "./retention/plan.js";
+import { Removals, type RemovedRun } from "./retention/removals.js";
+
+export interface RetentionRequest {
+  /** The file or tree; "" is the whole volume. */
+  readonly path: FilePath | "";
+  readonly dryRun: boolean;
+  /** For a dry run: policies to try in the place of the volume's. */
+  readonly policies?: readonly Policy[] | undefined;
+  /** Agrees that the clock is right after a jump. A dry run only supposes it. */
+  readonly trustsClock?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Retained {
+  readonly revisionsSeen: number;
+  readonly revisionsRemoved: number;
+  readonly pathsForgotten: number;
+  /** The sizes of the removed revisions, added up. */
+  readonly bytesRemoved: number;
+  /** By how much the packs have shrunk; 0 in a dry run. */
+  readonly bytesFreed: number;
+  /** Runs of consecutive revisions, by path and oldest first. */
+  readonly removed: readonly RemovedRun[];
+  /** There were more runs than `removed` lists. */
+  readonly isCut: boolean;
+}
+
+/** The steps of a prune. `pack` packs all that is resolved. */
+export async function prune(
+  dependencies: HistoryDependencies,
+  run: Maintenance,
+  { path, dryRun, policies, trustsClock }: RetentionRequest,
+  pack: () => Promise<void>,
+): Promise<Retained> {
+  if (!dryRun)
+    run.mayExpire(path, async () => {
+      const plan = await run.plan(path);
+      await run.survey(plan);
+      await run.shrink(plan, true);
+      await run.forget(path);
+    });
+  await pack();
+  // On a full volume, the rest of retention may make the room that forgetting lacks.
+  const [forgotten] = await Promise.allSettled([dryRun || run.forget(path)]);
+  const done = await run.withRetries(async () => {
+    const aheadMs = trustsClock && dryRun ? dependencies.time.heldMs : 0;
+    const plan = await run.plan(path, dryRun ? policies : undefined, aheadMs);
+    const found = new Removals();
+    const lapsed = dryRun ? await run.under(plan.manifest, findLapsed(dependencies, plan, found)) : undefined;
+    await run.survey(plan, lapsed && ((change) => lapsed.has(change.path) || found.add(change)));
+    const seen = plan.revisionsSeen + run.removed.revisions;
+    if (dryRun) return retained(seen, found, 0);
+    await run.shrink(plan, true);
+    if (path === "") await run.tendTables(true);
+    return retained(seen, run.removed, run.bytesFreed);
+  });
+  if (forgotten.status === "rejected") throw forgotten.reason;
+  return done;
+}
+
+/** For a dry run: adds all revisions of the deleted paths whose time is over, and returns those paths. */
+async function findLapsed(dependencies: HistoryDependencies, plan: RetentionPlan, found: Removals) {
+  const { manifest, tree } = plan;
+  const paths = new Set<FilePath>();
+  if (forgetsAny(manifest.policies))
+    for await (const head of dependencies.archive.tables.within(manifest, tree)) {
+      const changes = await plan.lapsedChangesOf(head);
+      if (!changes || (await livesOn(dependencies, head))) continue;
+      paths.add(head.path);
+      found.addPaths(changes);
+    }
+  return paths;
+}
+
+export function retained(revisionsSeen: number, removals: Removals, bytesFreed: number): Retained {
+  const { revisions: revisionsRemoved, sizeBytes: bytesRemoved, paths: pathsForgotten } = removals;
+  const { runs: removed, isCut } = removals.list();
+  const counts = { revisionsSeen, revisionsRemoved, pathsForgotten, bytesRemoved };
+  return { ...counts, bytesFreed: Math.max(0, bytesFreed), removed, isCut };
+}

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { Line } from "./line.js";
+import { TASKS, type TaskName } from "./table.js";
+import { context, Task } from "./task.js";
+
+/** A report lists the oldest tasks, up to this number. */
+const LISTED_MAX = 50;
+
+const BY_CALL = new Map(
+  Object.entries(TASKS).flatMap(([name, { calls = [] }]) => calls.map((call) => [call, name as TaskName] as const)),
+);
+
+/** A task at one moment. It names no path, since every caller who may see a report sees it. */
+export interface TaskStatus {
+  readonly name: string;
+  readonly ageMs: number;
+  readonly awaited?: { readonly what: string; readonly ms: number } | undefined;
+}
+
+/**
+ * Runs the tasks of one replica, as table.ts says. It decides no outcome: every task is safe beside any other, as it is
+ * beside those of other replicas. It spares work, and keeps callers from waiting behind long work. There are two rules:
+ *
+ * 1. A task that waits, for a replica or for another task, does not have the history meanwhile (waits.ts).
+ * 2. A task that has the history pauses for one of higher priority, wherever a pause loses no work.
+ */
+export class Scheduler {
+  private readonly tasks = new Set<Task>();
+  private readonly history = new Line<Task>();
+  private readonly singles = new Map<TaskName, Line<Task>>();
+
+  /** Runs `work` as a task, for which the calling task waits. An abort ends the wait for its turn. */
+  run<T>(name: TaskName, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    const parent = context.getStore();
+    const task = new Task(name, parent, this.history, signal);
+    const run = (): Promise<T> => context.run(task, () => this.carryOut(task, signal, work));
+    return parent ? parent.aside({ what: `its ${name}`, sinceMs: task.beganMs, task }, run) : run();
+  }
+
+  /** Runs `work` as a task for which the calling task does not wait. */
+  start<T>(name: TaskName, work: () => Promise<T>): Promise<T> {
+    return context.run(undefined, () => this.run(name, undefined, work));
+  }
+
+  /** Runs the handler of an RPC, as a task if it is a long call. */
+  call<T>(method: string, work: () => Promise<T>): Promise<T> {
+    const name = BY_CALL.get(method);
+    return name ? this.start(name, work) : work();
+  }
+
+  /** What runs and what waits, the oldest first. Periodic work is left out in its first second. */
+  list(): TaskStatus[] {
+    const nowMs = performance.now();
+    const shown = [...this.tasks].filter(({ name, beganMs }) => !TASKS[name].every || nowMs - beganMs >= 1_000);
+    return shown.slice(0, LISTED_MAX).map(({ name, beganMs, awaited }) => {
+      const holder = awaited?.what === "the history" && this.history.holder?.name;
+      const detail = holder ? `, which "${holder}" has` : awaited?.incarnation ? ` (${awaited.incarnation})` : "";
+      const wait = awaited && { what: awaited.what + detail, ms: Math.round(nowMs - awaited.sinceMs) };
+      return { name, ageMs: Math.round(nowMs - beganMs), awaited: wait };
+    });
+  }
+
+  private async carryOut<T>(task: Task, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    const { name } = task;
+    if (TASKS[name].isSingle && !this.singles.has(name)) this.singles.set(name, new Line());
+    const single = this.singles.get(name);
+    this.assertNoCycle(task, single ? [this.history, ...this.singles.values()] : [this.history]);
+    this.tasks.add(task);
+    try {
+      const earlier = { what: `an earlier ${name}`, sinceMs: task.beganMs };
+      if (single) await task.showing(earlier, () => single.enter(task, 0, signal));
+      await task.enter();
+      return await work();
+    } finally {
+      task.end();
+      single?.leave(task);
+      this.tasks.delete(task);
+    }
+  }
+
+  /**
+   * The holder of the history waits for nothing, and a single task starts no other single one. So every chain of waits in
+   * a replica ends at a task that runs, or at another replica.
+   */
+  private assertNoCycle(task: Task, lines: readonly Line<Task>[]): void {
+    for (let waiter = task.parent; waiter; waiter = waiter.parent)
+      for (const { holder } of lines)
+        assert(holder !== waiter, `"${waiter.name}" would wait for "${task.name}", and keep others waiting meanwhile`);
+  }
+}

@@ -1,0 +1,229 @@
+/**
+ * All background work and all long calls of a replica, and all that they wait for. docs/internals/background.md is made
+ * from these tables.
+ */
+import type { Config } from "../config/config.js";
+
+/** A task of higher priority gets the history first, and a task of lower priority pauses for it. Highest first. */
+export const PRIORITIES = ["high", "normal", "low"] as const;
+export type Priority = (typeof PRIORITIES)[number];
+
+/** The steps of a replica's start. Changes are taken after the first run of each task of `recovered`. */
+export type Phase = "built" | "connected" | "recovered" | "serving";
+export type PeriodSetting = Extract<keyof Config, `${string}Ms`>;
+
+export interface Period {
+  /** The pause between two runs: milliseconds, or the shortest of several. A setting of 0 does not count. */
+  readonly every: readonly (PeriodSetting | number)[];
+  readonly from: Phase;
+  /** It ends when the replica begins to drain, unless this says that it lasts until changes or the process have ended. */
+  readonly until?: "close" | "exit";
+  /** `pause` begins with a pause. `clock` runs at multiples of the period, also beside a run that hangs. */
+  readonly pace?: "pause" | "clock";
+}
+
+export interface Row extends Partial<Period> {
+  readonly does: string;
+  /** The task needs the history alone: no other task of the replica writes packs or head tables while it runs. */
+  readonly priority?: Priority;
+  /** A second task of this name waits for the first. */
+  readonly isSingle?: true;
+  /** Only the replica on duty does the work (duty.ts). */
+  readonly isDuty?: true;
+  /** The RPCs that run as this task. */
+  readonly calls?: readonly string[];
+}
+
+const beat = { every: ["heartbeatMs"], from: "serving" } as const;
+
+export const PERIODIC = {
+  heartbeat: {
+    does: "shows on the volume and in Redis that the replica lives",
+    ...beat,
+    from: "built",
+    until: "close",
+  },
+  "reading the files of settings": {
+    does: "takes up changed certificates, identities, policies and rules",
+    every: [10_000],
+    from: "built",
+    until: "close",
+  },
+  "writing the figures of the report": {
+    does: "stores this replica's figures on the volume",
+    every: ["reportMs"],
+    from: "built",
+    until: "exit",
+    pace: "clock",
+  },
+  "the check of certificates, issuers and exports": {
+    does: "reports those that fail or end soon",
+    every: ["reportMs"],
+    from: "built",
+    until: "exit",
+    pace: "clock",
+  },
+  "the search for events of the webhook": {
+    does: "sends new incidents",
+    every: ["watchPollMs"],
+    from: "built",
+    until: "exit",
+    pace: "clock",
+  },
+  "the check of open calls": {
+    does: "ends silent calls whose credentials have expired",
+    every: [250],
+    from: "built",
+    until: "exit",
+  },
+  "the claim of the keys in Redis": {
+    does: "tells copies of the volume that its keys are in use",
+    every: [10_000],
+    from: "connected",
+    until: "close",
+  },
+  "the search for deadlocks": {
+    does: "ends a wait in each cycle of leases",
+    every: ["deadlockLookMs"],
+    from: "connected",
+    until: "close",
+  },
+  "the search for old replicas": {
+    does: "stops this replica when one of version 0.1.0 starts",
+    ...beat,
+    from: "connected",
+  },
+  "the check of the volume": {
+    does: "refuses calls while the volume does not answer",
+    every: ["volumeSilentMs", 250],
+    from: "connected",
+    until: "exit",
+  },
+  "sealing of the audit trail": {
+    does: "writes an anchor, and removes old entries",
+    every: ["auditSealMs"],
+    from: "recovered",
+  },
+  "the refill of the reserve": { does: "replaces used spares", ...beat, from: "recovered" },
+  "a checkpoint": {
+    does: "notes how far the journal is resolved, when that is due",
+    every: ["checkpointMs", 200],
+    from: "serving",
+    until: "close",
+  },
+  "the note of a barrier": { does: "confirms that this replica's earlier changes have ended", ...beat },
+  "the end of an abandoned snapshot": { does: "ends an instant whose maker is gone", ...beat },
+  compaction: {
+    does: "seals the journal, then starts *packing and retention* on duty",
+    every: ["compactMs"],
+    from: "serving",
+    pace: "pause",
+  },
+  "completion of the audit trail": { does: "adds the last changes of dead replicas", ...beat },
+  "the check of Redis' settings": { does: "reports settings that can lose locks", ...beat, until: "close" },
+  "the check of the clock": { does: "notices a jump, which holds back all expiry", ...beat },
+  "the check of the journal's name": { does: "saves a segment that another program has removed", ...beat },
+  recovery: { does: "rebuilds a missing index, and ends dead replicas", ...beat },
+  "the end of large transactions": { does: "publishes or discards those that their owners have left", ...beat },
+  "the lowering of modes": { does: "makes directories read-only again that a dead replica has opened", ...beat },
+  "the publication of waiting changes": { does: "tries committed changes again that have met an obstacle", ...beat },
+  "the look at what a replay has left": { does: "reports paths that a replay could not bring back", ...beat },
+  "repair of the index": { does: "sends changes again that Redis has lost", ...beat },
+  "the budget of the index": { does: "takes packed revisions out of Redis", ...beat },
+  "the takeover of restores": { does: "goes on with those of dead replicas", ...beat },
+  "the takeover of captures": { does: "goes on with those of dead replicas", ...beat },
+  "the takeover of tree jobs": { does: "goes on with those of dead replicas", ...beat },
+  "the schedules of captures": { does: "starts those that are due; each number goes to one replica", ...beat },
+  "cleaning of archives": { does: "removes those that no import needs", ...beat },
+  "cleaning of uploads": {
+    does: "removes those that were not resumed in time",
+    every: ["uploadCleanMs"],
+    from: "serving",
+  },
+  "cleaning of locks": { does: "removes the files of expired locks", every: ["lockCleanMs"], from: "serving" },
+  verification: {
+    does: "checks the store once in `verifyMs`; stops for a caller's *verify*, and resumes later",
+    every: ["verifyMs", 60_000],
+    from: "serving",
+    isDuty: true,
+  },
+  "the look at the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
+  "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },
+} as const satisfies Record<string, Row & Period>;
+
+/** The tasks that need the history. Each other task starts one of them for the time in which it does. */
+const OF_THE_HISTORY = {
+  packing: { does: "packs the journals for a snapshot, the mirror or a barrier", priority: "high" },
+  "batch of a capture": { does: "adds one pack with the revisions of cold paths", priority: "high" },
+  upgrade: { does: "takes the volume to the newest format", priority: "high", isSingle: true },
+  prune: { does: "packs, then removes all that the policies do not keep", priority: "normal" },
+  purge: { does: "removes revisions from every file of the store", priority: "normal" },
+  "packing and merging": {
+    does: "makes room on a full volume, or merges the tables that many transactions have added",
+    priority: "normal",
+  },
+  "repair of the store": { does: "writes a damaged pack or head table anew", priority: "normal" },
+  "packing and retention": {
+    does: "packs, retires batons, merges packs, and removes what has expired",
+    priority: "low",
+    isDuty: true,
+  },
+} as const satisfies Record<string, Row>;
+
+const LONG = {
+  snapshot: { does: "captures a tree, then takes an *instant*", calls: ["CreateSnapshot"] },
+  instant: { does: "has all replicas end their journals at one moment, and packs up to there", isSingle: true },
+  "large transaction": { does: "changes up to 250,000 paths at once" },
+  job: { does: "runs a restore, undo, import, capture or tree job" },
+  "transfer of a tree": { does: "receives or sends many files", calls: ["ChangeTree", "ImportTree", "ExportTree"] },
+  "survey of a tree": { does: "reads the state of many paths", calls: ["GetStatus", "DiffTree", "GetUsage"] },
+  "prune or purge": {
+    does: "passes barriers, and starts a *prune* or a *purge*",
+    calls: ["ApplyRetention", "PurgeRevisions"],
+  },
+  verify: { does: "checks the store or the mirror for a caller", calls: ["VerifyStore", "VerifyMirror"] },
+  "rebuild of the index": { does: "fills Redis anew for a caller", calls: ["RebuildIndex"] },
+  "mirror wait": {
+    does: "takes the duty of the mirror, and waits for *shipping*",
+    calls: ["WaitForMirror", "PruneMirror"],
+  },
+  shipping: { does: "takes an *instant*, and sends what the mirror lacks", isDuty: true },
+  "expiry of the mirror": { does: "removes old states", isDuty: true },
+  "recovery of a full volume": { does: "repeats the replay until the volume takes it" },
+} as const satisfies Record<string, Row>;
+
+export type PeriodicName = keyof typeof PERIODIC;
+export type HistoryTaskName = keyof typeof OF_THE_HISTORY;
+export type TaskName = PeriodicName | HistoryTaskName | keyof typeof LONG;
+export const TASKS: Readonly<Record<TaskName, Row>> = { ...OF_THE_HISTORY, ...LONG, ...PERIODIC };
+
+export interface Wait {
+  /** Follows "waits for" in a report. */
+  readonly for: string;
+  readonly who: string;
+  /** How long it lasts at most, and what happens then. */
+  readonly limit: string;
+}
+
+/** The waits for other replicas, and for work that is no task of the waiter's. A task gives the history up in each. */
+export const WAITS = {
+  note: {
+    for: "a replica to confirm that its earlier changes have ended",
+    who: "an instant, a purge, a prune, the upgrade, and a large transaction on recently changed paths",
+    limit:
+      "three times `incarnationDeadMs`; an instant 10 minutes, the upgrade 10 s. Then the call fails, and names the replica",
+  },
+  instant: {
+    for: "the instant of a snapshot or of the mirror to end",
+    who: "another instant; a batch of a capture and a large transaction, whose commits would spoil it",
+    limit:
+      "an instant 10 minutes. A commit 2 s, doubled for each spoiled attempt up to 32 s; then it spoils the instant",
+  },
+  pack: {
+    for: "a pack that another replica is writing",
+    who: "a batch of a capture, since a series of them would overtake that pack each time",
+    limit: "one pack, or 60 s; then it goes ahead",
+  },
+  shipping: { for: "shipping to the mirror", who: "a mirror wait", limit: "the deadline of the call" },
+} as const satisfies Record<string, Wait>;
+export type WaitName = keyof typeof WAITS;

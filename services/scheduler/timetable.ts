@@ -1,0 +1,68 @@
+import { pause } from "../model/waiting.js";
+import type { Scheduler } from "./scheduler.js";
+import { PERIODIC, type Period, type PeriodicName, type PeriodSetting, type Phase } from "./table.js";
+
+/** A run that returns this has left work undone, and the next one follows after so many heartbeats. */
+export const BEHIND = Symbol("behind");
+const BEHIND_BEATS = 5;
+
+/** The work of each periodic task; undefined where this replica has no use for it. The signal ends a run early. */
+export type Chores = Readonly<Record<PeriodicName, ((signal: AbortSignal) => unknown) | undefined>>;
+
+/** Aborted when the replica begins to drain, when its changes have ended, and when it has answered its last call. */
+export type Ends = Readonly<Record<"drain" | NonNullable<Period["until"]>, AbortSignal>>;
+
+/** Starts the periodic tasks when they are due. A failed run is reported, and the next one follows. */
+export class Timetable {
+  private readonly loops: Promise<unknown>[] = [];
+
+  constructor(
+    private readonly scheduler: Scheduler,
+    private readonly chores: Chores,
+    private readonly settings: Readonly<Record<PeriodSetting, number | undefined>>,
+    private readonly ends: Ends,
+    private readonly onFailed: (name: PeriodicName, error: unknown, isRepeat: boolean) => void,
+  ) {}
+
+  /** Begins the tasks of a phase. For `recovered`, it waits for the first run of each. */
+  async begin(phase: Phase): Promise<void> {
+    for (const [name, period] of Object.entries(PERIODIC) as [PeriodicName, Period][]) {
+      if (period.from !== phase || !this.chores[name]) continue;
+      const ran = Promise.withResolvers<void>();
+      const loop = this.repeat(name, period, ran.resolve).finally(ran.resolve);
+      if (period.until !== "exit") this.loops.push(loop);
+      if (phase === "recovered") await ran.promise;
+    }
+  }
+
+  /** Resolves when all but those that last until the exit have ended. */
+  async ended(): Promise<void> {
+    await Promise.all(this.loops);
+  }
+
+  private async repeat(name: PeriodicName, { every, until, pace }: Period, onRun: () => void): Promise<void> {
+    const signal = this.ends[until ?? "drain"];
+    const periodMs = Math.min(
+      ...every.map((each) => (typeof each === "number" ? each : this.settings[each] || Infinity)),
+    );
+    const soonMs = Math.min(periodMs, BEHIND_BEATS * (this.settings.heartbeatMs ?? periodMs));
+    let hasFailed = false;
+    const run = async (): Promise<unknown> => {
+      try {
+        const result = await this.scheduler.start(name, async () => await this.chores[name]?.(signal));
+        hasFailed = false;
+        return result;
+      } catch (error) {
+        if (!signal.aborted) this.onFailed(name, error, hasFailed);
+        hasFailed = true;
+        return undefined;
+      } finally {
+        onRun();
+      }
+    };
+    // An interval must not straddle two minutes of the report, and a timer may fire a millisecond early.
+    if (pace === "clock") while (await pause(periodMs - (Date.now() % periodMs) + 2, signal, false)) void run();
+    if (pace === "pause") await pause(periodMs, signal, false);
+    while (!signal.aborted) await pause((await run()) === BEHIND ? soonMs : periodMs, signal, false);
+  }
+}

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { type TestContext, test } from "node:test";
+import { ROOT } from "../../scripts/test/files.js";
+import { schema } from "../../services/config/config.js";
+import { until } from "../../services/model/waiting.js";
+import { Scheduler } from "../../services/scheduler/scheduler.js";
+import { TASKS } from "../../services/scheduler/table.js";
+import { BEHIND, type Chores, Timetable } from "../../services/scheduler/timetable.js";
+
+function start(t: TestContext, chores: Partial<Chores>, settings = {}) {
+  const [drain, close] = [new AbortController(), new AbortController()];
+  const failures: unknown[] = [];
+  const ends = { drain: drain.signal, close: close.signal, exit: t.signal };
+  const all = { ...schema.parse({}), heartbeatMs: 1, ...settings };
+  const timetable = new Timetable(new Scheduler(), chores as Chores, all, ends, (...failure) => failures.push(failure));
+  return { timetable, drain, close, failures };
+}
+
+test("a failed run is reported and repeated, and the heartbeat outlasts the drain", async (t) => {
+  const runs = { heartbeat: 0, recovery: 0 };
+  const { timetable, drain, close, failures } = start(t, {
+    heartbeat: () => runs.heartbeat++,
+    recovery: () => (runs.recovery++ < 2 ? Promise.reject("away") : drain.abort()),
+  });
+  await timetable.begin("built");
+  assert.equal(runs.recovery, 0);
+  await timetable.begin("serving");
+  await until({ pauseMs: 1 }, () => drain.signal.aborted);
+  const beats = runs.heartbeat;
+  await until({ pauseMs: 1 }, () => runs.heartbeat > beats + 3);
+  close.abort();
+  await timetable.ended();
+  assert.equal(runs.recovery, 3);
+  assert.deepEqual(failures, [
+    ["recovery", "away", false],
+    ["recovery", "away", true],
+  ]);
+});
+
+test("the start waits for the first refill of the reserve, and a run that is behind comes again soon", async (t) => {
+  const done: string[] = [];
+  const { timetable, drain } = start(
+    t,
+    {
+      "the refill of the reserve": () => until({ pauseMs: 1 }, (attempt) => attempt > 3 && done.push("filled")),
+      "cleaning of locks": () => (done.push("cleaned") < 6 ? BEHIND : drain.abort()),
+    },
+    { lockCleanMs: 3_600_000 },
+  );
+  await timetable.begin("recovered");
+  assert.deepEqual(done, ["filled"]);
+  await timetable.begin("serving");
+  await until({ pauseMs: 1 }, () => drain.signal.aborted);
+  assert(done.filter((each) => each === "cleaned").length > 1);
+});
+
+test("each call of the table is an RPC", () => {
+  const rpcs = readFileSync(path.join(ROOT, "proto/implemented.txt"), "utf8").split(/[\s./]+/);
+  const calls = Object.values(TASKS).flatMap(({ calls = [] }) => calls);
+  assert.deepEqual(
+    calls.filter((call) => !rpcs.includes(call)),
+    [],
+  );
+});
