@@ -143,6 +143,10 @@ linear: build ## record RUNS histories of callers at two replicas that are kille
 sim: build ## simulate replicas, mishaps and power cuts from SEEDS seeds FROM one on
 	@exec node --enable-source-maps dist/test/sim/main.js
 
+.PHONY: sim-meetings
+sim-meetings: build ## simulate long calls that meet, in virtual time, from SEEDS seeds FROM one on
+	@exec node --enable-source-maps dist/test/sim/meetings.js
+
 # TARGETS=tar,glob for some; MINUTES (10); FROM=SEED INPUTS=1 repeats a failure.
 fuzz: build ## feed changed archives, packs, journals, globs and page tokens to their parsers
 	@$(redis) && exec node --enable-source-maps dist/test/fuzz/main.js

@@ -1,5 +1,5 @@
 /**
- * Makes the pages that come from the protos, the settings, the command and the benchmarks, and checks all links.
+ * Makes the pages that come from the protos, the settings, the command, the scheduler and the benchmarks, and checks all links.
  *
  *  node dist/scripts/docs/main.js            writes the pages
  *  node dist/scripts/docs/main.js --check    fails if a page is out of date or a link is broken
@@ -7,6 +7,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { apiPages } from "./api.js";
+import { backgroundPage } from "./background.js";
 import { cliPage } from "./cli.js";
 import { configurationPage } from "./configuration.js";
 import { figurePages } from "./figures.js";
@@ -16,7 +17,7 @@ const root = path.resolve(import.meta.dirname, "../../..");
 const isCheck = process.argv.includes("--check");
 const problems: string[] = [];
 
-const made = [...apiPages(root), configurationPage(), await cliPage()].map((page) => ({
+const made = [...apiPages(root), configurationPage(), backgroundPage(), await cliPage()].map((page) => ({
   ...page,
   text: `<!-- Made by \`make docs\`. -->\n\n${page.text}\n`,
 }));

@@ -1,3 +1,4 @@
+import { handOver } from "./hand-over.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { Drained } from "../api/admin/dependencies.js";
@@ -335,7 +336,12 @@ export class Replica implements ReplicaState {
     server.calls.abortChanges();
     await this.untilIdle(this.config.drainGraceMs / 2);
     const aborted = Math.min(underWay, notices.aborted + this.changes);
-    await within(this.config.drainGraceMs / 2, this.handOver()).catch((error: unknown) =>
+    const endUpkeep = async (): Promise<void> => {
+      this.closing.abort();
+      await Promise.all([this.timetable.ended(), ...this.ending]);
+    };
+    const handing = handOver(this.components, this.config, endUpkeep, this.log);
+    await within(this.config.drainGraceMs / 2, handing).catch((error: unknown) =>
       this.log.warn({ error: String(error) }, "another replica has to resolve what is left of this one"),
     );
     return { finished: underWay - aborted, aborted };
@@ -350,33 +356,6 @@ export class Replica implements ReplicaState {
   private async untilIdle(ms: number): Promise<void> {
     const { uploads } = this.components.engine;
     await until({ msMax: ms, pauseMs: DRAIN_STEP_MS }, () => this.changes + uploads.size === 0);
-  }
-
-  /**
-   * Releases the leases and closes the incarnation, so that no other replica has to wait until they expire. If the
-   * outcome of a change is in doubt, the incarnation stays open and a survivor resolves it. In a closed one, the change
-   * would count as not committed even if it was (I1, I7).
-   */
-  private async handOver(): Promise<void> {
-    const { announcer, checkpointer, writer, leases, survivor } = this.components.engine;
-    const { notices } = this.components;
-    const limit = AbortSignal.timeout(this.config.drainGraceMs);
-    await leases.quiet(limit);
-    await this.components.engine.batons.kept.passAllOn();
-    await announcer.drained(limit);
-    this.closing.abort();
-    await Promise.all([this.timetable.ended(), ...this.ending]);
-    notices.incidents.closeAll();
-    await notices.incidents.written();
-    if (this.changes > 0) throw new Error(`${this.changes} changes have not ended`);
-    const left = whatIsLeft(announcer.backlog, notices.allResolved);
-    // Survivors add what the chain of a closed incarnation lacks, also when this fails.
-    await this.components.audit.trail?.flush().catch(() => undefined);
-    await checkpointer.stop(left ? "next" : "final");
-    await writer.close();
-    if (left) throw new Error(left);
-    if (!(await survivor.closeOwn())) throw new Error("a staged file is left");
-    this.log.info("closed this incarnation; nothing of it is left to resolve");
   }
 
   /** Drains, then closes everything, within a bounded time. Returns false when something did not end. */
@@ -404,10 +383,4 @@ export class Replica implements ReplicaState {
     ).catch(() => false);
     return closed && this.changes === 0;
   }
-}
-
-/** Why a survivor has to resolve this incarnation although its changes have ended; undefined when none has to. */
-function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
-  if (backlog > 0) return "Redis does not have all changes yet";
-  return allResolved ? undefined : "the outcome of a change is in doubt";
 }

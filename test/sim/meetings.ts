@@ -2,7 +2,7 @@
  * Long calls meet each other and the background work, at real engines on a simulated volume, in virtual time. Nothing goes
  * wrong around them, so each call must succeed, and some call must always get on.
  *
- *  SEEDS=500 node dist/test/sim/meetings.js
+ *  SEEDS=500 make sim-meetings
  */
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";

@@ -1,0 +1,62 @@
+/** Makes docs/internals/background.md from the tables of the scheduler and of the memory. */
+import { type Row, TASKS, WAITS } from "../../services/scheduler/table.js";
+import type { Page } from "./page.js";
+
+const INTRODUCTION = `# Background work and memory
+
+All background work and all long calls are *tasks* of one scheduler, \`services/scheduler\`. This page is made from its \`table.ts\`, and from
+\`services/memory/consumers.ts\`. \`safefile report\` shows the tasks under way, and what each waits for.
+
+## Two rules
+
+Tasks compete for one thing: *the history*, the right of one task in a replica to write packs and head tables. It only spares work. Safety rests on the
+[swap of the manifest](compaction.md#the-manifest), since other replicas work at the same time.
+
+1. **A task that waits does not have the history.** That holds for each wait for a replica, and for each task that it starts. So no cycle of waits can form.
+   The scheduler checks it whenever a task starts another one.
+2. **A task pauses for one of higher priority,** wherever a pause loses no work: before each attempt, and within a rewrite of packs or a search for expired revisions.
+   On a full volume it goes on, since all need the room that it makes. A waiting task is passed for 2 s by each higher priority, and then gets at least 200 ms.
+
+Small changes and reads are no tasks, and wait for none.`;
+
+const DUTY = `## Which replica
+
+Every replica runs every task, but for those *on duty* (\`duty.ts\`). A duty stays with the replica that its note names, as long as that has a heartbeat; then the first replica
+to write the note has it. The mirror and the verification have such a note. Without one, as for compaction or on a full volume, the oldest replica with a heartbeat is on duty.
+Two replicas that both think so do no harm.`;
+
+const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
+  [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
+
+const timeOf = (each: string | number): string =>
+  typeof each === "string" ? `\`${each}\`` : each < 1_000 ? `${each} ms` : `${each / 1_000} s`;
+
+function doingOf({ does, isSingle, isDuty, calls }: Row): string {
+  const notes = [isDuty && "on duty", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
+  return notes.length > 0 ? `${does} (${notes.join("; ")})` : does;
+}
+
+export function backgroundPage(): Page {
+  const rows = Object.entries(TASKS);
+  const ofHistory = rows.flatMap(([name, row]) => (row.priority ? [[name, row.priority, doingOf(row)]] : []));
+  const long = rows.flatMap(([name, row]) => (row.priority || row.every ? [] : [[name, doingOf(row)]]));
+  const periodic = rows.flatMap(([name, row]) =>
+    row.every ? [[name, row.every.map(timeOf).join(", at most "), doingOf(row)]] : [],
+  );
+  const waits = Object.values(WAITS).map((wait) => [wait.for, wait.who, wait.limit]);
+  const parts = [
+    INTRODUCTION,
+    "## Tasks that need the history",
+    tableOf(["task", "priority", "does"], ofHistory),
+    "## Long calls",
+    "They need nothing alone, and so never give way. Each starts tasks of the first table where it needs the history.",
+    tableOf(["task", "does"], long),
+    "## Waits for other replicas",
+    tableOf(["a wait for", "is made by", "lasts at most"], waits),
+    "## Periodic tasks",
+    "They need nothing alone either. A failed run is reported, and the next one follows.",
+    tableOf(["task", "pause between two runs", "does"], periodic),
+    DUTY,
+  ];
+  return { path: "docs/internals/background.md", text: parts.join("\n\n") };
+}

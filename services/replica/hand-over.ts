@@ -1,0 +1,39 @@
+import type { Logger } from "pino";
+import type { Components } from "./assembly.js";
+
+/**
+ * Releases the leases and closes the incarnation, so that no other replica has to wait until they expire. If the
+ * outcome of a change is in doubt, the incarnation stays open and a survivor resolves it. In a closed one, the change
+ * would count as not committed even if it was (I1, I7).
+ */
+export async function handOver(
+  { engine, notices, audit }: Components,
+  config: { readonly drainGraceMs: number },
+  endUpkeep: () => Promise<void>,
+  log: Logger,
+): Promise<void> {
+  const { announcer, checkpointer, writer, leases, survivor } = engine;
+  const limit = AbortSignal.timeout(config.drainGraceMs);
+  await leases.quiet(limit);
+  await engine.batons.kept.passAllOn();
+  await announcer.drained(limit);
+  await endUpkeep();
+  notices.incidents.closeAll();
+  await notices.incidents.written();
+  const changes = engine.pipeline.size + engine.large.size;
+  if (changes > 0) throw new Error(`${changes} changes have not ended`);
+  const left = whatIsLeft(announcer.backlog, notices.allResolved);
+  // Survivors add what the chain of a closed incarnation lacks, also when this fails.
+  await audit.trail?.flush().catch(() => undefined);
+  await checkpointer.stop(left ? "next" : "final");
+  await writer.close();
+  if (left) throw new Error(left);
+  if (!(await survivor.closeOwn())) throw new Error("a staged file is left");
+  log.info("closed this incarnation; nothing of it is left to resolve");
+}
+
+/** Why a survivor has to resolve this incarnation although its changes have ended; undefined when none has to. */
+function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
+  if (backlog > 0) return "Redis does not have all changes yet";
+  return allResolved ? undefined : "the outcome of a change is in doubt";
+}
