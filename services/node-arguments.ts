@@ -8,11 +8,11 @@ export const HEAP_ARGUMENTS: readonly string[] = [
   // own size. With this, buffers count as part of the heap, also towards its limit.
   "--external-memory-accounted-in-global-limit",
   // The heap, with its buffers, may double before V8 collects it. By default it may grow several times as large, which
-  // is 200 MiB with 64 uploads. With growth by half, each write would take a fifth more CPU time.
+  // is 200 MiB with 64 uploads. A replica lowers this as its budget fills (memory/governor.ts).
   "--heap-growing-percent=100",
   // By default the young generation grows to 128 MiB under load, which saves a write hardly any CPU time.
   "--max-semi-space-size=16",
-  // Lets transfers and captures collect their spent buffers (model/spent-buffers.ts).
+  // Lets transfers and captures collect their spent buffers (model/spent-buffers.ts), and the governor the heap.
   "--expose-gc",
 ];
 

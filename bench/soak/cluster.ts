@@ -74,6 +74,12 @@ export class Cluster {
     return client;
   }
 
+  /** The highest resident size of each member so far, in MiB. */
+  async highestMb(): Promise<number[]> {
+    await Promise.all(this.members.map((member) => member.usage()));
+    return this.members.map(({ highestBytes }) => highestBytes / MiB);
+  }
+
   async usage(atMs: number): Promise<Usage> {
     const usages = await Promise.all(this.members.map((member) => member.usage()));
     const used = Number(/^used_memory:(\d+)/m.exec(await this.redis.info("memory"))?.[1]);

@@ -1,6 +1,7 @@
 /**
  * `make soak`: a mixed load on three replicas, one of which is killed every minute. All answers are checked in the end.
  */
+
 import { rmSync } from "node:fs";
 import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -13,6 +14,7 @@ import { Cluster } from "./cluster.js";
 import { Crew } from "./crew.js";
 import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
+import { budgetGoal, growthGoal, snapshotGoal } from "./goals.js";
 import { KINDS } from "./meter.js";
 import { Protection } from "./protection.js";
 import { READING_MS, Recording } from "./recording.js";
@@ -81,7 +83,18 @@ async function run(cluster: Cluster): Promise<void> {
   process.stderr.write(`${(now() / 60_000).toFixed(1)} min: compared ${judged.revisions} revisions\n`);
   await Promise.race([protection.judge(judged.heads), failed]);
   await writeFile(new URL(`../../../bench/${figureNameOf(settings)}`, import.meta.url), figureOf(recording));
-  await publish(await sectionOf(settings, recording, judged, watcher, protection, volume));
+  const snapshots = protection.photographer?.calls.map(({ fromMs, toMs }) => ({
+    fromMs: fromMs - startMs,
+    toMs: toMs - startMs,
+  }));
+  const goals = [
+    budgetGoal(await cluster.highestMb()),
+    growthGoal(recording.usages),
+    ...(snapshots ? [snapshotGoal(snapshots, recording.kills)] : []),
+  ];
+  await publish(await sectionOf(settings, recording, judged, watcher, protection, volume, goals));
+  const missed = goals.filter(({ isMet }) => isMet === false);
+  if (missed.length > 0) throw new Error(missed.map(({ what, found }) => `missed: ${what}; ${found}`).join("\n"));
   if (hasRetention && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))
     throw new Error("the store has grown in spite of its retention");
 }

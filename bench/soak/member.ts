@@ -19,6 +19,8 @@ export class Member {
   private own = new Cleanup();
   private readonly failing = Promise.withResolvers<never>();
 
+  /** The kernel's high-water mark of the resident size, of all replicas in this place so far. */
+  highestBytes = 0;
   /** Rejects when the replica ends without having been killed. */
   readonly failed: Promise<never> = this.failing.promise;
 
@@ -51,6 +53,7 @@ export class Member {
 
   /** Kills the replica like a crash. Returns its log. */
   async kill(): Promise<string> {
+    await this.usage();
     const logs = this.logs();
     this.replica = undefined;
     await this.own.end();
@@ -69,7 +72,10 @@ export class Member {
     try {
       const status = await readFile(`/proc/${pid}/status`, "utf8");
       const descriptors = (await readdir(`/proc/${pid}/fd`)).length;
-      return { residentBytes: Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1_024, descriptors };
+      const bytesOf = (field: string): number =>
+        Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(status)?.[1]) * 1_024;
+      this.highestBytes = Math.max(this.highestBytes, bytesOf("VmHWM") || 0);
+      return { residentBytes: bytesOf("VmRSS"), descriptors };
     } catch {
       return undefined;
     }

@@ -2,6 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { isReason, type PathNote, type SnapshotProgress } from "@safefile/client";
 import type { Dice } from "../../test/locks/leases/dice.js";
 import { sha256Of } from "./content.js";
+import type { Span } from "./goals.js";
 import { OUTSIDE } from "./outsider.js";
 import type { Patience } from "./patience.js";
 import { type Listing, Picture } from "./picture.js";
@@ -17,7 +18,8 @@ export class Photographer {
   readonly pictures: Picture[] = [];
   deleted = 0;
   contents = 0;
-  longestMs = 0;
+  /** When each call began and ended, by the wall clock. */
+  readonly calls: Span[] = [];
   /** For each snapshot, the trees that its capture has left out. */
   private readonly uncaptured = new Map<string, readonly string[]>();
 
@@ -61,7 +63,7 @@ export class Photographer {
       client.snapshots.create("", name, { requestId: name, signal, onProgress }),
     );
     const madeMs = Date.now();
-    this.longestMs = Math.max(this.longestMs, madeMs - startMs);
+    this.calls.push({ fromMs: startMs, toMs: madeMs });
     this.uncaptured.set(name, snapshot.uncapturedPaths);
     // Where its capture says that it left a file out, the last change from outside may be missing.
     for (const [path, revision] of floors)

@@ -18,6 +18,12 @@ export interface Usage {
   readonly packsMb: number;
 }
 
+/** By then the caches are full and the heap has found its size. A shorter run uses its first sixth instead. */
+export const WARM_UP_MS = 10 * 60_000;
+
+export const warmMsOf = (usages: readonly Pick<Usage, "atMs">[]): number =>
+  Math.min(WARM_UP_MS, (usages.at(-1)?.atMs ?? 0) / 6);
+
 export interface Kill {
   readonly atMs: number;
   readonly member: string;

@@ -3,9 +3,10 @@ import { promisify } from "node:util";
 import { median } from "../load.js";
 import { machine } from "../results.js";
 import { MEMBERS } from "./cluster.js";
+import { type Goal, goalTable } from "./goals.js";
 import { KINDS } from "./meter.js";
 import type { Protection } from "./protection.js";
-import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN } from "./recording.js";
+import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN, warmMsOf } from "./recording.js";
 import { environmentOf, hasProtection, type Settings, workersOf } from "./settings.js";
 import { growthOf, growthTable } from "./store-size.js";
 import type { Judged } from "./verdict.js";
@@ -13,14 +14,10 @@ import type { Watcher } from "./watcher.js";
 
 const WINDOW_SECONDS = READING_MS / 1_000;
 const MINUTE_MS = 60_000;
-/** By then the caches are full and the heap has found its size. A shorter run uses its first sixth instead. */
-const WARM_UP_MS = 10 * MINUTE_MS;
 
 const number = (value: number): string => Math.round(value).toLocaleString("en");
 const ms = (value: number): string => (value < 10 ? value.toFixed(1) : number(value));
 const mb = (value: number | undefined): string => (value === undefined ? "–" : value.toFixed(0));
-
-const warmMsOf = (usages: readonly Usage[]): number => Math.min(WARM_UP_MS, (usages.at(-1)?.atMs ?? 0) / 6);
 
 /** The slope of a resource's use after the warm-up, in MiB an hour, by the method of least squares. */
 export function slopeOf(usages: readonly Usage[], read: (usage: Usage) => number | undefined): number {
@@ -53,6 +50,7 @@ export async function sectionOf(
   watcher: Watcher,
   protection: Protection,
   volume: string,
+  goals: readonly Goal[],
 ): Promise<string> {
   const { minutes, killSeconds, seed, retentionMs, callsPerSecond } = settings;
   const hasRetention = Number.isFinite(retentionMs);
@@ -92,6 +90,8 @@ export async function sectionOf(
         ]
       : []),
     ...(hasProtection(settings) ? ["", ...protectionLines(settings, protection, judged)] : []),
+    "",
+    ...goalTable(goals),
     "",
     "| latency, ms | calls | p50 | p99 | worst 10 s, p99 | longest |",
     "|---|---|---|---|---|---|",
@@ -133,8 +133,7 @@ function protectionLines(settings: Settings, protection: Protection, judged: Jud
         `${number(outsider.captures)} captures of the whole volume. ${outsider.takeovers} were taken over, and they left out ${outsider.leftOut} busy entries.`,
     photographer &&
       `- SNAPSHOT_SECONDS=${settings.snapshotMs / 1_000}: ${photographer.pictures.length} snapshots had all that was acknowledged before them, and no part ` +
-        `of a change. ${number(photographer.contents)} of their files were read completely, and ${photographer.deleted} snapshots were deleted. ` +
-        `The longest call took ${number(photographer.longestMs)} ms.`,
+        `of a change. ${number(photographer.contents)} of their files were read completely, and ${photographer.deleted} snapshots were deleted.`,
     drill &&
       `- MIRROR_SECONDS=${settings.mirrorMs / 1_000}: the longest lag was ${number(drill.lagMsMax / 1_000)} s. In the end, ${drill.states} states with ` +
         `${number(drill.sizeBytes / 2 ** 20)} MiB were verified, and a rebuilt volume had the same heads of ${number(judged.heads.size)} paths.`,

@@ -36,6 +36,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["storage/journal", "storage/objects"],
   ["volume", "access"],
   ["config"],
+  ["memory"],
   ["model", "errors", "gen"],
 ];
 

@@ -1,7 +1,14 @@
-/** The settings of heartbeats, batons and the end of a replica. */
-import { number } from "./fields.js";
+/** The settings of memory, heartbeats, batons and the end of a replica. */
+import { MEMORY_BYTES_DEFAULT } from "../memory/budget.js";
+import { MiB, number } from "./fields.js";
 
 export const replicaSettings = {
+  memoryBytesMax: number(
+    MEMORY_BYTES_DEFAULT,
+    256 * MiB,
+    1024 * 1024 * MiB,
+    "The most resident memory of a replica; in a smaller cgroup, nine tenths of the cgroup's limit. Near it, caches shrink, and large calls wait or are refused. All other limits apply within it.",
+  ),
   heartbeatMs: number(2_000, 50, 60_000, "Interval between two heartbeats of a replica."),
   incarnationDeadMs: number(
     10_000,

@@ -6,7 +6,6 @@ import {
 } from "../errors/index.js";
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
-import { tightHeap } from "../model/tight-heap.js";
 import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to-2.js";
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { Upgrades } from "../old-formats/upgrades.js";
@@ -62,11 +61,7 @@ export class History {
     this.upgrades = new Upgrades(dependencies);
     this.snapshotting = new Snapshots(dependencies, this.barrier, {
       upgrade: (signal) => this.upgrade(signal),
-      compact: async (signal) => {
-        // It packs the large files of the capture before it.
-        using _tight = tightHeap();
-        await this.pack(signal);
-      },
+      compact: (signal) => this.pack(signal),
     });
   }
 

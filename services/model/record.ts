@@ -1,5 +1,5 @@
 import type { DirectoryRights } from "./acl.js";
-import { apart, type Content } from "./content.js";
+import { apart, bytesInRecord, type Content } from "./content.js";
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
 
@@ -113,6 +113,19 @@ export const withoutBytes = (record: OperationRecord): OperationRecord => mapCon
 
 /** A record for a cache, whose limit counts only the bytes of its contents (I14). */
 export const withOwnBytes = (record: OperationRecord): OperationRecord => mapContents(record, apart);
+
+/** What the objects of a decoded record take, and those of each change. */
+const OBJECTS_BYTES = 768;
+
+/** About how much memory a record takes. */
+export function memoryOf({ changes }: OperationRecord): number {
+  let sizeBytes = OBJECTS_BYTES * (1 + changes.length);
+  for (const { content, external } of changes) {
+    if (content) sizeBytes += bytesInRecord(content);
+    if (external?.deleted === false) sizeBytes += bytesInRecord(external.content);
+  }
+  return sizeBytes;
+}
 
 const mapContents = (record: OperationRecord, map: (content: Content) => Content): OperationRecord => ({
   ...record,

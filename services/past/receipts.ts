@@ -1,17 +1,15 @@
-import { LRUCache } from "lru-cache";
 import { type ListedPack, type Times, widened } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { entriesIn } from "../history/packs/table.js";
 import type { Archive } from "../history/store/archive.js";
 import { fromReceipt } from "../history/store/receipt.js";
-import { entriesAtMost } from "../model/cache-limit.js";
+import { Cache } from "../memory/cache.js";
 import { yieldIfDue } from "../model/event-loop.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
 
-const TIMES_MAX = 100_000;
 /** A place between operations is a whole minute, so that it does not tell when another caller changed something. */
 const MINUTE_MS = 60_000;
 
@@ -85,7 +83,7 @@ export interface Search<Item extends Dated> {
  * blocks that it has read. So a page of the log reads only what lies near it in time.
  */
 export class Receipts {
-  private readonly times = new LRUCache<string, Times>(entriesAtMost(TIMES_MAX));
+  private readonly times = new Cache<string, Times>("receiptTimes");
 
   constructor(private readonly archive: Archive) {}
 

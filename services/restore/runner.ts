@@ -7,7 +7,6 @@ import { BATCH } from "../model/batches.js";
 import { allOf, eachOf } from "../model/each.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
-import { tightHeap } from "../model/tight-heap.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { Grouping, revisionsBy } from "./grouping.js";
@@ -265,8 +264,6 @@ export class Runner {
   private async carryOutWave(restoring: Restoring, wave: readonly Placed[], signal: AbortSignal): Promise<void> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
-    // The buffers of large files would pile up to the size of the plan and the caches.
-    using _tight = isSmall ? undefined : tightHeap();
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
     await eachOf(wave, parallel, async ([place, step]) => {
       this.stop.throwIfAborted();

@@ -1,6 +1,6 @@
 import { OverloadedError, TreeLimitError } from "../errors/index.js";
+import { memory } from "../memory/budget.js";
 import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change.js";
-import { tightHeap } from "../model/tight-heap.js";
 
 /** The paths of all large transactions in one replica. Small ones still fit beside one at the limit (I14). */
 const PATHS_MAX = TREE_PATHS_MAX + 30_000;
@@ -9,24 +9,17 @@ const OWN_PATHS = 500;
 /** So many characters take about the memory of one more path. */
 const CHARACTERS_IN_PATH = TREE_NAMES_MAX / TREE_PATHS_MAX;
 
-/** With so many paths in the heap, it must not double before V8 collects it, as it may otherwise (node-arguments.ts). */
-const TIGHT_PATHS = 15_000;
-
 export const pathLimitError = (field: string): TreeLimitError =>
   new TreeLimitError({ field, limit: `${TREE_PATHS_MAX.toLocaleString("en-US")} paths` });
 
 /** Counts what the large transactions of a replica hold in memory. */
 export class Loads {
   private total = 0;
-  private tight: Disposable | undefined;
+  private readonly drawn = memory.draw("treePaths", 0);
 
   private change(more: number): void {
     this.total += more;
-    if (this.total > TIGHT_PATHS) this.tight ??= tightHeap();
-    else {
-      this.tight?.[Symbol.dispose]();
-      this.tight = undefined;
-    }
+    this.drawn.resize(this.total);
   }
 
   /** The share of one transaction, until it is disposed of. Throws when the replica has too much. */

@@ -1,10 +1,6 @@
-import { tightness } from "../model/tight-heap.js";
 import { libc } from "./native.js";
 
 const MIB = 1024 * 1024;
-const TICK_MS = 1_000;
-/** The ticks between two trims, unless the heap is tight. */
-const TICKS = 30;
 
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
@@ -15,24 +11,16 @@ const M_MMAP_THRESHOLD = -3;
  */
 const MAPPED_BYTES = { usual: 8 * MIB, tight: 4 * MIB };
 
-const trim = libc.func("int malloc_trim(size_t pad)");
+const mallocTrim = libc.func("int malloc_trim(size_t pad)");
 const mallopt = libc.func("int mallopt(int parameter, int value)");
 
 /**
- * Gives freed memory back to the system now and then, off the event loop. glibc keeps what lies between used blocks, in an
+ * Gives freed memory back to the system, off the event loop. glibc keeps what lies between used blocks, in an
  * arena for each thread (malloc_trim(3)). In a replica that compacts, that would become most of its memory.
  */
-export function keepTrimming(): void {
-  let [ticks, ticksMax] = [0, TICKS];
-  tightness.on("change", (isTight) => {
-    ticksMax = isTight ? 1 : TICKS;
-    const mappedBytes = isTight ? MAPPED_BYTES.tight : MAPPED_BYTES.usual;
-    mallopt(M_MMAP_THRESHOLD, mappedBytes);
-    mallopt(M_TRIM_THRESHOLD, 2 * mappedBytes);
-  });
-  setInterval(() => {
-    if (++ticks < ticksMax) return;
-    ticks = 0;
-    trim.async(0, () => undefined);
-  }, TICK_MS).unref();
+export function trim(isTight: boolean): void {
+  const mappedBytes = isTight ? MAPPED_BYTES.tight : MAPPED_BYTES.usual;
+  mallopt(M_MMAP_THRESHOLD, mappedBytes);
+  mallopt(M_TRIM_THRESHOLD, 2 * mappedBytes);
+  mallocTrim.async(0, () => undefined);
 }

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Account, Change, type Effect } from "../../bench/soak/account.js";
 import { Content, piecesIn, sha256Of } from "../../bench/soak/content.js";
 import { Fold } from "../../bench/soak/fold.js";
+import { budgetGoal, growthGoal, snapshotGoal } from "../../bench/soak/goals.js";
 import { Latencies } from "../../bench/soak/latencies.js";
 import { Picture } from "../../bench/soak/picture.js";
 import { growthOf } from "../../bench/soak/store-size.js";
@@ -144,4 +145,21 @@ test("the soak refuses a snapshot that is too old, too new, or has half of a tra
   assert.throws(() => compare({ a: 4, b: 4 }, 1, 3), /one of the revisions 1 to 3/);
   assert.throws(() => compare({ a: 2 }, 1, 2), /no file/);
   assert.throws(() => compare({ a: 2, b: 1 }, 1, 4), /all of both or none/);
+});
+
+test("the soak misses its goals with a peak above the budget, a replica that grows, or a slow snapshot without a kill", () => {
+  assert.deepEqual([budgetGoal([100, 200]).isMet, budgetGoal([100, 513]).isMet], [true, false]);
+  const grows = (minutes: number, mbAnHour: number): boolean | undefined => {
+    const mbAt = (at: number): number => (at < 60 ? 5 * at : 300 + 40 * (at % 2) + (mbAnHour * at) / 360);
+    return growthGoal(
+      Array.from({ length: 6 * minutes + 1 }, (_, at) => ({ atMs: at * 10_000, residentMb: [0, mbAt(at)] })),
+    ).isMet;
+  };
+  assert.deepEqual([grows(120, 5), grows(120, 15), grows(5, 0)], [true, false, undefined]);
+  const isQuick = (fromMs: number, toMs: number) =>
+    snapshotGoal([{ fromMs, toMs }], [{ atMs: 60_000, member: "killed-1", downMs: 2_000 }]).isMet;
+  assert.deepEqual(
+    [isQuick(0, 5_000), isQuick(0, 5_001), isQuick(55_000, 80_000), isQuick(65_000, 80_000), isQuick(80_000, 90_000)],
+    [true, false, true, true, false],
+  );
 });

@@ -18,7 +18,6 @@ import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import { free, spend } from "../../model/spent-buffers.js";
-import { Crowd } from "../../model/tight-heap.js";
 import type { Files } from "../../read/query/files.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -45,9 +44,6 @@ import type { FileOpsDependencies, FileOpsHandler, UploadCallLimits } from "./de
 import { UploadCheck } from "./upload-check.js";
 import { requireEnd, toExplicitEnd } from "./upload-end.js";
 
-/** Each upload has about a MiB in buffers. With more uploads than this, the heap must not double as well. */
-const TIGHT_UPLOADS = 16;
-
 type Messages = AsyncIterator<UploadFileRequest>;
 
 /** An upload whose header has been checked. */
@@ -62,8 +58,6 @@ interface UploadRequest {
 
 /** Receives all bytes of an upload before it submits the change, so that a slow client never holds a lease. */
 export class UploadFile {
-  private readonly underWay = new Crowd(TIGHT_UPLOADS);
-
   constructor(
     private readonly mutations: Mutations,
     private readonly files: Files,
@@ -81,7 +75,6 @@ export class UploadFile {
     const options = fromOptions(header.options, this.mutations.limits);
     const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
     await wanted.check?.header(header);
-    using _counted = this.underWay.join();
     const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
     const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
     return create(UploadFileResponseSchema, { result });

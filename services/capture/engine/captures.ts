@@ -1,7 +1,7 @@
 import { VolumeFullError } from "../../errors/index.js";
 import { fromPack } from "../../history/packs/failures.js";
+import { memory } from "../../memory/budget.js";
 import { isWithin } from "../../model/path.js";
-import { tightHeap } from "../../model/tight-heap.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { isFull } from "../../volume/spending.js";
 import { PATH_BYTES } from "./batch.js";
@@ -40,7 +40,7 @@ export class Captures {
    */
   async capture(request: CaptureRequest): Promise<CaptureSummary> {
     const { dependencies, comparison, tidings } = this;
-    using _tight = tightHeap();
+    using _drawn = memory.draw("capture");
     this.running += 1;
     try {
       await dependencies.archive.refresh();
@@ -85,7 +85,6 @@ export class Captures {
   /** The room that a capture may need, from the sizes and times of the entries. It opens no file. */
   async estimate(scope: CaptureScope): Promise<CaptureEstimate> {
     const { dependencies, comparison } = this;
-    using _tight = tightHeap();
     let [entries, sizeBytes] = [0, 0];
     // An upgrade would come between this walk and the capture, and move the heads.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;

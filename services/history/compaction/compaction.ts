@@ -1,4 +1,5 @@
 import { RevisionCorruptError } from "../../errors/index.js";
+import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -100,7 +101,9 @@ export class Compaction {
     const batch: Batch = { committed: [], marks: {}, before: new Map() };
     for (const target of this.targets) if (manifest.journals[target.incarnation]?.isOver) this.targets.delete(target);
     const read = [...this.targets];
-    const portions = await new Intake(this.dependencies, this.throttle, this.steps).read(read, manifest);
+    const share = memory.hasRoom("compaction") ? 1 : 1 / 4;
+    using _drawn = memory.draw("compaction", share);
+    const portions = await new Intake(this.dependencies, this.throttle, this.steps, share).read(read, manifest);
     const all = portions.flatMap(({ frames }) => frames.flatMap((each) => ("record" in each ? each.record : [])));
     const known = new Map(all.map((record) => [record.operation, record]));
     await this.verdicts.prepare(known);

@@ -1,5 +1,4 @@
 import type { IncarnationId } from "../../model/operation.js";
-import { isHeapTight } from "../../model/tight-heap.js";
 import { FrameType } from "../../storage/journal/frame.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import { readFrameAt } from "../../storage/journal/reader.js";
@@ -18,8 +17,6 @@ import type { Steps } from "./steps.js";
 const CHANGES_MAX = 12_000;
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
-/** The part of the first two that a step takes while other work needs the memory (I14). */
-const TIGHT_SHARE = 1 / 4;
 /** The part of those limits that all journals share equally, and the slices in which the rest is given out. */
 const EQUAL_SHARE = 1 / 2;
 const SLICE = 1 / 16;
@@ -60,12 +57,13 @@ export class Intake {
   private changes = 0;
   private recordBytes = 0;
   private contentBytes = 0;
-  private readonly share = isHeapTight() ? TIGHT_SHARE : 1;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly throttle: Throttle,
     private readonly steps: Steps,
+    /** The part of the limits on changes and records that there is memory for. */
+    private readonly share: number,
   ) {}
 
   async read(targets: readonly Target[], { journals }: Manifest): Promise<Portion[]> {

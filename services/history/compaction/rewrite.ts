@@ -1,6 +1,6 @@
+import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
-import { tightHeap } from "../../model/tight-heap.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { loansFrom, memberOf } from "../loans/borrowers.js";
 import { type AddWhole, Relending } from "../loans/relending.js";
@@ -19,9 +19,6 @@ import { publish } from "../writers/new-table.js";
 import { halvesOf } from "./halves.js";
 import { bringForward, draftNameOf, draftsUnderWay } from "./rewrite-draft.js";
 import { salvageTables } from "./salvage.js";
-
-/** A rewrite of more paths keeps the heap tight. */
-const TIGHT_PATHS = 8_000;
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
 export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
@@ -139,7 +136,7 @@ export async function copyInto(
       paths.set(path, [...(paths.get(path) ?? []), each]);
     }
   }
-  using _tight = paths.size > TIGHT_PATHS ? tightHeap() : undefined;
+  using _drawn = memory.draw("rewrite", paths.size);
   const going = Map.groupBy(expired, ({ path }) => path);
   const found = { repaired: 0, lost: [...salvaged.values()].reduce((sum, { lost }) => sum + lost, 0) };
   let isNewlyLost = [...salvaged.values()].some(({ isDamaged }) => isDamaged);

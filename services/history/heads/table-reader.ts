@@ -1,5 +1,5 @@
+import { Cache } from "../../memory/cache.js";
 import { type Block, BlockKind } from "../packs/block.js";
-import { Cache } from "../packs/cache.js";
 import { PackDamagedError, type PackRef } from "../packs/pack.js";
 import type { PackFile } from "../packs/pack-file.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
@@ -9,9 +9,6 @@ import type { Row } from "./entry.js";
 import { Page } from "./page.js";
 import { leafOf } from "./section.js";
 
-/** Holds the sections of about three million paths. Beyond that, a lookup may read one more block. */
-const SECTIONS_BYTES_MAX = 12 * 1024 * 1024;
-const LEAVES_BYTES_MAX = 2 * 1024 * 1024;
 /** A scan reads one leaf, then twice as many each time up to this. So a short one reads little. */
 const LEAVES_AHEAD_MAX = 32;
 
@@ -30,8 +27,8 @@ export interface TableScan extends ScanOptions {
 
 /** Reads single head tables. Each method may throw the errors of packs. */
 export class TableReader {
-  private readonly sections = new Cache<Page>(SECTIONS_BYTES_MAX, (page) => page.memoryBytes);
-  private readonly leaves = new Cache<Page>(LEAVES_BYTES_MAX, (page) => page.memoryBytes);
+  private readonly sections = new Cache<string, Page>("headSections", { unitsOf: (page) => page.memoryBytes });
+  private readonly leaves = new Cache<string, Page>("headLeaves", { unitsOf: (page) => page.memoryBytes });
 
   constructor(private readonly packs: Packs) {}
 
@@ -84,7 +81,7 @@ export class TableReader {
 
   private cached(file: PackFile, block: Block): Promise<Page> {
     const cache = block.kind === BlockKind.section ? this.sections : this.leaves;
-    return cache.get(`${file.ref.name}/${block.number}`, async () => new Page(await file.read(block)));
+    return cache.load(`${file.ref.name}/${block.number}`, async () => new Page(await file.read(block)));
   }
 }
 

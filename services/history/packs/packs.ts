@@ -1,6 +1,8 @@
 import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
+import { Cache } from "../../memory/cache.js";
+import { CACHES } from "../../memory/consumers.js";
 import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
@@ -11,7 +13,6 @@ import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { joined } from "./bytes.js";
-import { Cache } from "./cache.js";
 import type { PackDependencies } from "./dependencies.js";
 import {
   decodeChange,
@@ -40,11 +41,7 @@ import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./
 import type { Throttle } from "./throttle.js";
 import { inThread, type Work } from "./work.js";
 
-const MIB = 1024 * 1024;
-/** Contents and tables have a cache each, so that one large download does not push out all tables. */
-const CONTENTS_BYTES_MAX = 16 * MIB;
-const TABLES_BYTES_MAX = 8 * MIB;
-const DIRECTORIES_BYTES_MAX = 64 * MIB;
+const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
 const DIRECTORY_ENTRY_BYTES = 256;
 /** What a directory counts at least, so that those of small packs that were merged away do not pile up. */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
@@ -70,11 +67,12 @@ export interface ScanOptions {
 export class Packs implements PackDependencies {
   readonly keys: readonly PackKey[];
   readonly work: Work;
-  private readonly files = new Cache<PackFile>(DIRECTORIES_BYTES_MAX, ({ blocks }) =>
-    Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
-  );
-  private readonly contents = new Cache<Buffer>(CONTENTS_BYTES_MAX, ({ buffer }) => buffer.byteLength);
-  private readonly tables = new Cache<Buffer>(TABLES_BYTES_MAX, ({ buffer }) => buffer.byteLength);
+  private readonly files = new Cache<string, PackFile>("packDirectories", {
+    unitsOf: ({ blocks }) =>
+      Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
+  });
+  private readonly contents = new Cache<string, Buffer>("packContents", { unitsOf: ({ buffer }) => buffer.byteLength });
+  private readonly tables = new Cache<string, Buffer>("packTables", { unitsOf: ({ buffer }) => buffer.byteLength });
   private recent: readonly string[] = [];
 
   constructor(
@@ -99,13 +97,13 @@ export class Packs implements PackDependencies {
 
   async file(ref: PackRef): Promise<PackFile> {
     try {
-      return await this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
+      return await this.files.load(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
     } catch (error) {
       // A head table is built again instead.
       if (!this.onDamage || !(error instanceof PackDamagedError) || ref.name.endsWith(".heads")) throw error;
       this.onDamage(error);
       // Under another key, so that the next call notices when the file is back from a backup.
-      return await this.files.get(`${ref.name} salvaged`, () => PackFile.salvage(this, ref));
+      return await this.files.load(`${ref.name} salvaged`, () => PackFile.salvage(this, ref));
     }
   }
 
@@ -316,7 +314,7 @@ export class Packs implements PackDependencies {
   private cached(file: PackFile, block: Block): Promise<Buffer> {
     const cache = block.kind === BlockKind.contents ? this.contents : this.tables;
     // By its place: a salvaged pack has a block that never reads under the number of a sound one.
-    return cache.get(`${file.ref.name}/${block.offset}/${block.length}`, () => file.read(block));
+    return cache.load(`${file.ref.name}/${block.offset}/${block.length}`, () => file.read(block));
   }
 }
 

@@ -1,5 +1,5 @@
-import { LRUCache } from "lru-cache";
 import { BackupVersionError } from "../../errors/index.js";
+import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -25,8 +25,6 @@ import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
 
-const GAPS_CACHED_MAX = 100_000;
-
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
  * failure counts only if the packs are still the same afterwards (H6).
@@ -34,10 +32,7 @@ const GAPS_CACHED_MAX = 100_000;
 export class Archive implements Packed, PackedContents {
   readonly packs: Packs;
   readonly tables: HeadTables;
-  private readonly gaps = new LRUCache<string, readonly Gap[]>({
-    maxSize: GAPS_CACHED_MAX,
-    sizeCalculation: (gaps) => 4 + gaps.length,
-  });
+  private readonly gaps = new Cache<string, readonly Gap[]>("gaps", { unitsOf: (gaps) => 4 + gaps.length });
   /** Hears the name of each pack in which a read has met damage, so that the mirror can replace it. */
   onSuspect: (pack: string) => void = () => undefined;
 

@@ -1,4 +1,5 @@
 import { LRUCache } from "lru-cache";
+import { Cache } from "../../memory/cache.js";
 import type { Content } from "../../model/content.js";
 import { composeAll, isLent, keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import { contentAt } from "../../model/record.js";
@@ -13,9 +14,6 @@ import {
   type Piece,
 } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-
-/** The runs of the lenders that stay decoded. */
-const RUNS_CACHED_MAX = 200_000;
 
 /** A block of contents, or a loose object; or, without a pack, a lender whose bytes are not there. */
 export interface Place extends Pick<Piece, "object" | "lender"> {
@@ -49,10 +47,7 @@ interface Step {
 
 /** Follows loans through the packs of one manifest. */
 export class Layouts {
-  private readonly steps = new LRUCache<string, Step>({
-    maxSize: RUNS_CACHED_MAX,
-    sizeCalculation: ({ runs }) => 8 + runs.length,
-  });
+  private readonly steps = new Cache<string, Step>("layouts", { unitsOf: ({ runs }) => 8 + runs.length });
 
   constructor(
     readonly packs: Packs,

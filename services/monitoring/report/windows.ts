@@ -1,4 +1,4 @@
-import { LRUCache } from "lru-cache";
+import { Cache } from "../../memory/cache.js";
 import { yieldIfDue } from "../../model/event-loop.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures } from "../telemetry/figures.js";
@@ -6,7 +6,6 @@ import { HOUR_MS, MINUTE_MS, PAGE_MS, parsePageName, type ReplicaStatus, ReportP
 import { PAGES_MAX } from "./recorder.js";
 
 const READS_PARALLEL = 8;
-const CACHED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** What all replicas did from `startMs` until now. */
 export interface Window {
@@ -22,10 +21,7 @@ export interface Window {
 /** Adds up the pages on the volume. */
 export class Windows {
   /** Pages that will not change any more, as JSON, each with its minutes added up. */
-  private readonly sums = new LRUCache<string, string>({
-    maxSize: CACHED_BYTES_MAX,
-    sizeCalculation: (text) => text.length,
-  });
+  private readonly sums = new Cache<string, string>("reportPages", { unitsOf: (text) => text.length });
 
   constructor(private readonly files: ExpendableFiles) {}
 

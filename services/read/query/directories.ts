@@ -1,5 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
+import { Cache } from "../../memory/cache.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import type { FilePath } from "../../model/path.js";
 import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
@@ -7,8 +8,6 @@ import type { Stat, Volume } from "../../volume/volume.js";
 
 /** A smaller directory takes less time to read again than one page takes to describe. */
 const LARGE_ENTRIES = 2_000;
-/** How long the names wait for the call for the next page. */
-const KEEP_MS = 30_000;
 /** Change times are as coarse as a second on some file systems. A second change within that time would not show. */
 const QUIET_MS = 2_000;
 /** A time with a fraction of a second comes from the kernel's clock, which ticks at least every 10 ms. */
@@ -30,7 +29,7 @@ interface Sorted {
  * created after its first page. On a local volume they also serve later ones while the change time stays the same.
  */
 export class Directories {
-  private readonly large: LRUCache<string, Sorted>;
+  private readonly large: Cache<string, Sorted>;
   /** By the id of a listing: the value of `reads` when this replica first heard of it. No clock is compared. */
   private readonly listings = new LRUCache<string, number>(entriesAtMost(LISTINGS_MAX));
   private reads = 0;
@@ -41,14 +40,7 @@ export class Directories {
     private readonly entriesMax: number,
     private readonly nowMs = (): number => Date.now(),
   ) {
-    const sizeCalculation = ({ entries }: Sorted): number => entries.length;
-    this.large = new LRUCache({
-      maxSize: entriesMax,
-      sizeCalculation,
-      ttl: KEEP_MS,
-      ttlAutopurge: true,
-      updateAgeOnGet: true,
-    });
+    this.large = new Cache("listings", { limit: entriesMax, unitsOf: ({ entries }) => entries.length });
   }
 
   /** The entries from the name `from` on. `listing` is the same for all pages of one. Throws as `Volume.listLive` does. */

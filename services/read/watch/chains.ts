@@ -1,21 +1,19 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { LRUCache } from "lru-cache";
-import { entriesAtMost } from "../../model/cache-limit.js";
+import { Cache } from "../../memory/cache.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";
 
-/** How many operations are remembered as part of their path's history. They stay part of it, so entries stay valid. */
-const PROVEN_MAX = 100_000;
 /** How often the head is read until it is as new as the hint. A network file system's cache may show an older one. */
 const LOOKS_MAX = 10;
 const LOOK_MS = 50;
 
 /** Looks up on the volume the changes that Redis announced, since Redis may be wrong (I8). */
 export class Chains {
-  private readonly proven = new LRUCache<string, true>(entriesAtMost(PROVEN_MAX));
+  /** Operations that are part of their path's history. They stay part of it, so entries stay valid. */
+  private readonly proven = new Cache<string, true>("provenChanges");
 
   constructor(
     private readonly revisions: Pick<Revisions, "head">,
@@ -33,7 +31,7 @@ export class Chains {
       return undefined;
     });
     if (found?.change.revision !== revision) return undefined;
-    if (this.proven.has(keyOf(path, operation))) return found;
+    if (this.proven.get(keyOf(path, operation))) return found;
     for (let look = 1; ; look++) {
       const head = await this.revisions.head(path);
       if (head && head.change.revision >= revision)

@@ -1,8 +1,8 @@
-import { LRUCache } from "lru-cache";
-import { bytesInRecord } from "../../model/content.js";
+import { Cache } from "../../memory/cache.js";
+import { CACHES } from "../../memory/consumers.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { type OperationRecord, withOwnBytes } from "../../model/record.js";
+import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
 import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
@@ -11,7 +11,6 @@ import { FrameReads } from "./frame-reads.js";
 import { Holes } from "./holes.js";
 import { statMember } from "./members.js";
 import { HistoryDamagedError, NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
-import { Passing } from "./passing.js";
 import type { Position } from "./position.js";
 import { JournalCorruptError } from "./reader.js";
 import { type Checkpoint, decodeOperation, encodeAbort } from "./record.js";
@@ -46,8 +45,12 @@ export class Journals {
   private readonly own = new Table();
   private readonly followed = new Map<IncarnationId, Followed>();
   private readonly aborts = new Set<OperationId>();
-  private readonly cache: LRUCache<string, OperationRecord>;
-  private readonly passing: Passing;
+  private readonly cache: Cache<string, OperationRecord>;
+  /**
+   * A pass over a tree needs each record a few times within a moment, and never again. In `cache` they would push out the
+   * records of busy paths. They leave in the order of their arrival, since neighbours share a buffer.
+   */
+  private readonly passing: Cache<OperationId, OperationRecord>;
   private readonly scans: Scans;
   private readonly frames: FrameReads;
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
@@ -72,11 +75,10 @@ export class Journals {
       if (at.incarnation !== incarnation) this.follow(at.incarnation).note(partsOf(operation).sequence, at);
     });
     this.unpacked = new Unpacked(this.scans);
-    this.passing = new Passing(limits.recordsCachedBytesMax);
-    this.cache = new LRUCache({
-      maxSize: limits.recordsCachedBytesMax,
-      sizeCalculation: (record) => 512 + inlineBytes(record),
-    });
+    const limit = limits.recordsCachedBytesMax;
+    this.cache = new Cache("records", { limit, unitsOf: memoryOf });
+    const passingLimit = Math.min(limit, CACHES.passingRecords.limit);
+    this.passing = new Cache("passingRecords", { limit: passingLimit, unitsOf: memoryOf });
   }
 
   /**
@@ -175,7 +177,7 @@ export class Journals {
   }
 
   /**
-   * As `find`, for a pass over many paths. What it reads from journals stays only in `Passing`, so a caller must not keep
+   * As `find`, for a pass over many paths. What it reads from journals stays only in `passing`, so a caller must not keep
    * these records. Undefined also where a record cannot be read: `find` then reports the cause.
    */
   async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
@@ -188,7 +190,7 @@ export class Journals {
       reads.set(operation, read);
       return read;
     });
-    return await Promise.all(records).finally(() => this.passing.trim());
+    return await Promise.all(records);
   }
 
   /** As `findAll`, for up to `count` operations just before `operation` in its journal. It searches for none of them. */
@@ -198,7 +200,7 @@ export class Journals {
     const reads: Promise<OperationRecord | undefined>[] = [];
     for (let each = Math.max(1, sequence - count); each < sequence; each++)
       if (places?.get(each)) reads.push(this.readPassing(operationId(incarnation, each)));
-    const records = await Promise.all(reads).finally(() => this.passing.trim());
+    const records = await Promise.all(reads);
     return records.filter((record) => record !== undefined);
   }
 
@@ -209,7 +211,7 @@ export class Journals {
       const { payload } = await this.frames.at(at, true);
       const record = decodeOperation(payload);
       if (record.operation !== operation) return undefined;
-      this.passing.add(record, payload.length);
+      this.passing.set(operation, record);
       return record;
     } catch {
       return undefined;
@@ -225,7 +227,9 @@ export class Journals {
 
   /** As `find`, but only in memory. */
   cached(operation: OperationId, path?: FilePath): OperationRecord | undefined {
-    return this.cache.get(operation) ?? this.passing.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
+    return (
+      this.cache.get(operation) ?? this.passing.peek(operation) ?? (path && this.cache.get(`${operation} ${path}`))
+    );
   }
 
   /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */
@@ -297,6 +301,3 @@ function asDamage(error: unknown): HistoryDamagedError {
   if (!(error instanceof HistoryDamagedError)) throw error;
   return error;
 }
-
-const inlineBytes = (record: OperationRecord): number =>
-  record.changes.reduce((sum, { content }) => sum + (content ? bytesInRecord(content) : 0), 0);

@@ -1,4 +1,5 @@
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
+import { freeBuffer } from "../../model/spent-buffers.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame, frameBytesAt } from "./frame.js";
 import { JOURNAL_START, type Mark, type Position, segmentName } from "./position.js";
@@ -109,8 +110,7 @@ export class JournalReader {
   private async readInto(frames: LocatedFrame[], windowBytes: number): Promise<LocatedFrame[]> {
     const name = this.volume.control(segmentName(this.incarnation, this.segment));
     await using open = await this.volume.openFollowed(name);
-    const window = Buffer.allocUnsafe(windowBytes);
-    const bytes = window.subarray(0, await open.read(window, this.offset));
+    const bytes = await readUpTo(open, windowBytes, this.offset);
     let at = 0;
     let sequence = this.sequence;
     for (;;) {
@@ -147,6 +147,7 @@ export class JournalReader {
       sequence = frame.sequence;
       at += FRAME_HEADER_BYTES + frame.payload.length;
     }
+    if (frames.length === 0) freeBuffer(bytes);
     this.sequence = sequence;
     this.offset += at;
     return frames;
@@ -160,8 +161,8 @@ export class JournalReader {
   private async isTornTail(handle: Handle, from: number, sequence: number): Promise<boolean> {
     for (let offset = from, isEnd = false; !isEnd; offset += WINDOW_BYTES) {
       // Windows overlap by the largest record, so that none hides on a seam.
-      const window = Buffer.allocUnsafe(WINDOW_BYTES + FRAME_HEADER_BYTES + this.recordBytesMax);
-      const bytes = window.subarray(0, await handle.read(window, offset));
+      const windowBytes = WINDOW_BYTES + FRAME_HEADER_BYTES + this.recordBytesMax;
+      const bytes = await readUpTo(handle, windowBytes, offset);
       for (let found = bytes.indexOf(this.id); found !== -1; found = bytes.indexOf(this.id, found + 1)) {
         if (found < 24 || found - 24 + offset <= from) continue;
         const frame = decodeFrame(bytes, found - 24, this.id, this.recordBytesMax);
@@ -169,7 +170,8 @@ export class JournalReader {
         if (await this.hasCome(handle, from, sequence)) return false;
         throw this.corrupt(from - this.offset, `bad record, though sequence ${frame.sequence} says it was durable`);
       }
-      isEnd = bytes.length < window.length;
+      isEnd = bytes.length < windowBytes;
+      freeBuffer(bytes);
     }
     return true;
   }
@@ -197,8 +199,8 @@ export class JournalReader {
 
   /** Whether the record due at `from` is there after all: another process may be writing this journal. */
   private async hasCome(handle: Handle, from: number, sequence: number): Promise<boolean> {
-    const bytes = Buffer.allocUnsafe(FRAME_HEADER_BYTES + this.recordBytesMax);
-    const frame = decodeFrame(bytes.subarray(0, await handle.read(bytes, from)), 0, this.id, this.recordBytesMax);
+    const bytes = await readUpTo(handle, FRAME_HEADER_BYTES + this.recordBytesMax, from);
+    const frame = decodeFrame(bytes, 0, this.id, this.recordBytesMax);
     return typeof frame === "object" && frame.sequence === sequence + 1;
   }
 
@@ -206,6 +208,16 @@ export class JournalReader {
     const position = { incarnation: this.incarnation, segment: this.segment, offset: this.offset + at };
     return new JournalCorruptError(position, problem);
   }
+}
+
+/**
+ * Reads into a buffer that ends with the bytes. V8 counts a buffer whole, so a few windows that are nearly empty would
+ * make it collect the heap, and then allow that much more garbage.
+ */
+async function readUpTo(handle: Pick<Handle, "read">, sizeBytes: number, from: number): Promise<Buffer> {
+  const window = Buffer.allocUnsafeSlow(sizeBytes);
+  const length = await handle.read(window, from);
+  return length === sizeBytes ? window : Buffer.from(window.buffer.transfer(length));
 }
 
 /** Reads the one frame at `position`, checking all of it. Throws JournalCorruptError. */

@@ -1,4 +1,4 @@
-import { LRUCache } from "lru-cache";
+import { Cache } from "../../memory/cache.js";
 import { bytesInRecord, type Content, sameBytes } from "../../model/content.js";
 import { compose, composeAll, isLent, keyOf, lentRange, type RevisionId, type Run } from "../../model/loan.js";
 import { ContentCorruptError } from "./corrupt.js";
@@ -10,8 +10,6 @@ const SKIP_BYTES_MAX = 1024 * 1024;
 
 /** Own bytes up to this size stay with their chain. */
 const HELD_BYTES_MAX = 256;
-/** The runs of all chains that are kept: 20 MiB at most. */
-const RUNS_CACHED_MAX = 40_000;
 
 /** Finds the contents of revisions, in journals and packs. */
 export interface RevisionContents {
@@ -31,9 +29,8 @@ interface Link {
 
 /** Follows chains, and keeps the last ones. Each change of a file then adds one record to the chain of its base. */
 export class Chains {
-  private readonly known = new LRUCache<string, Chain>({
-    maxSize: RUNS_CACHED_MAX,
-    sizeCalculation: ({ runs, root }) => 1 + runs.length + Math.ceil(bytesInRecord(root) / HELD_BYTES_MAX),
+  private readonly known = new Cache<string, Chain>("chains", {
+    unitsOf: ({ runs, root }) => 1 + runs.length + Math.ceil(bytesInRecord(root) / HELD_BYTES_MAX),
   });
 
   constructor(private readonly contents: RevisionContents) {}

@@ -1,5 +1,4 @@
-import { LRUCache } from "lru-cache";
-import { entriesAtMost } from "../../model/cache-limit.js";
+import { Cache } from "../../memory/cache.js";
 import { Emitter } from "../../model/emitter.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
@@ -21,7 +20,7 @@ export type Hints = (path: FilePath) => ReturnType<Hint>;
 /** The batons of a volume, with what this replica remembers of them. Its callers decide when one may be taken. */
 export class Batons {
   /** Finished batons as this replica last saw them: most paths are changed by one replica for a while. */
-  private readonly left: LRUCache<PathHash, Baton>;
+  private readonly left: Cache<PathHash, Baton>;
   private readonly files: BatonFiles;
   private blanks = 0;
   readonly format2: Format2Batons;
@@ -36,7 +35,7 @@ export class Batons {
     leftMax: number,
     keepMs = 0,
   ) {
-    this.left = new LRUCache(entriesAtMost(leftMax));
+    this.left = new Cache("batons", { limit: leftMax });
     this.files = new BatonFiles(volume);
     this.format2 = new Format2Batons(volume);
     this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs, volume.kind);

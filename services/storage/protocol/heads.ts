@@ -1,5 +1,4 @@
-import { LRUCache } from "lru-cache";
-import { entriesAtMost } from "../../model/cache-limit.js";
+import { Cache } from "../../memory/cache.js";
 import { type Content, sameAcl, sameBytes, sameSpecialBits, sameXattrs } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
 import { sameTarget } from "../../model/link.js";
@@ -45,7 +44,7 @@ interface Seen {
  * and this class remembers change times that this replica saw. Where these do not prove it, the bytes are compared.
  */
 export class Heads {
-  private readonly seen: LRUCache<FilePath, Seen>;
+  private readonly seen: Cache<FilePath, Seen>;
   readonly lost: LostChanges;
 
   constructor(
@@ -56,7 +55,7 @@ export class Heads {
     indexedHead?: IndexedHead,
   ) {
     this.lost = new LostChanges(volume, journals, indexedHead);
-    this.seen = new LRUCache(entriesAtMost(entriesMax));
+    this.seen = new Cache("seenFiles", { limit: entriesMax });
   }
 
   /** The change of `path` by `operation`; undefined for NO_OPERATION. Throws when its record is missing (I9). */

@@ -1,0 +1,73 @@
+/** What a run must show besides right answers: bounded memory, and quick snapshots. */
+import { loadConfig } from "../../services/config/config.js";
+import { budgetBytesOf } from "../../services/memory/governor.js";
+import { type Kill, type Usage, WARM_UP_MS, warmMsOf } from "./recording.js";
+
+const GROWTH_MB_MAX = 10;
+const SNAPSHOT_MS_MAX = 5_000;
+
+const DEFAULTS = loadConfig({});
+/** So long after a kill, the others still wait for the dead replica. They look for it with each heartbeat. */
+const DYING_MS = DEFAULTS.incarnationDeadMs + 2 * DEFAULTS.heartbeatMs;
+
+export interface Goal {
+  readonly what: string;
+  readonly found: string;
+  /** Undefined if the run is too short to tell. */
+  readonly isMet: boolean | undefined;
+}
+
+export interface Span {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
+/** `highestMb` are the kernel's high-water marks, so no peak between two readings is missed. */
+export function budgetGoal(highestMb: readonly number[]): Goal {
+  const budgetMb = budgetBytesOf(DEFAULTS.memoryBytesMax) / 2 ** 20;
+  return {
+    what: `no replica above its budget of ${budgetMb.toFixed(0)} MiB`,
+    found: `the high-water marks are ${highestMb.map((mb) => mb.toFixed(0)).join(", ")} MiB`,
+    isMet: highestMb.every((mb) => mb <= budgetMb),
+  };
+}
+
+/** Compares means, because a single reading depends on when the garbage was collected last. */
+export function growthGoal(usages: readonly Pick<Usage, "atMs" | "residentMb">[]): Goal {
+  const [warmMs, endMs] = [warmMsOf(usages), usages.at(-1)?.atMs ?? 0];
+  const meanMb = (fromMs: number, toMs: number): number => {
+    const mbs = usages.flatMap(({ atMs, residentMb }) =>
+      atMs > fromMs && atMs <= toMs ? (residentMb.at(-1) ?? []) : [],
+    );
+    return mbs.reduce((sum, mb) => sum + mb, 0) / mbs.length;
+  };
+  const [firstMb, secondMb] = [meanMb(warmMs, endMs / 2), meanMb(endMs / 2, endMs)];
+  return {
+    what: `the steady replica grows by less than ${GROWTH_MB_MAX} MiB`,
+    found: `its mean is ${firstMb.toFixed(1)} MiB in the first half after the warm-up, and ${secondMb.toFixed(1)} MiB in the second`,
+    isMet: warmMs < WARM_UP_MS ? undefined : secondMb - firstMb < GROWTH_MB_MAX,
+  };
+}
+
+export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Goal {
+  const meetsKill = ({ fromMs, toMs }: Span): boolean =>
+    kills.some(({ atMs, downMs }) => atMs <= toMs && fromMs <= atMs + Math.max(downMs, DYING_MS));
+  const msOf = (some: readonly Span[]): number[] => some.map(({ fromMs, toMs }) => toMs - fromMs);
+  const [alone, met] = [msOf(calls.filter((call) => !meetsKill(call))), msOf(calls.filter(meetsKill))];
+  const longest = (all: readonly number[]): string => `${Math.max(0, ...all).toLocaleString("en")} ms`;
+  const slow = alone.filter((ms) => ms > SNAPSHOT_MS_MAX).length;
+  return {
+    what: `no snapshot over ${SNAPSHOT_MS_MAX / 1_000} s, unless it meets a kill or the ${DYING_MS / 1_000} s after one`,
+    found: `${slow} of ${alone.length} took longer, and the longest ${longest(alone)}; ${met.length} met a kill, and took up to ${longest(met)}`,
+    isMet: slow === 0,
+  };
+}
+
+const verdictOf = ({ isMet }: Goal): string =>
+  isMet === undefined ? "needs an hour" : isMet ? "**met**" : "**missed**";
+
+export const goalTable = (goals: readonly Goal[]): string[] => [
+  "| goal | found | |",
+  "|---|---|---|",
+  ...goals.map((goal) => `| ${goal.what} | ${goal.found} | ${verdictOf(goal)} |`),
+];

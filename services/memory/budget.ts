@@ -1,0 +1,76 @@
+import { PROCESS, WORK } from "./consumers.js";
+
+export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
+/** The part of the budget that is planned. The rest is for garbage that V8 has not collected yet. */
+export const PLANNED = 0.9;
+const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
+/** In a budget that hardly holds the process, work and caches still get this part. */
+const ROOM_MIN = 1 / 8;
+
+/** Memory that some work holds, until it is disposed of. */
+export interface Drawn extends Disposable {
+  resize(units: number): void;
+}
+
+/** What the budget needs of a cache. */
+export interface Shrinking {
+  readonly sizeBytes: number;
+  /** Drops the entries that were idle too long, and then the oldest, down to `part` of its size. */
+  shrink(part: number): void;
+}
+
+/** Counts the memory of work, and leaves the rest to the caches. consumers.ts lists both. */
+export class Budget {
+  /** Set by the governor: whether the process is near its limit, and the time of the last look. */
+  isTight = false;
+  nowMs = 0;
+  private workBytes = 0;
+  /** Weak, because many caches live only as long as one task. */
+  private readonly caches = new Set<WeakRef<Shrinking>>();
+  private readonly collected = new FinalizationRegistry<WeakRef<Shrinking>>((cache) => this.caches.delete(cache));
+
+  constructor(public bytesMax = MEMORY_BYTES_DEFAULT) {}
+
+  /** What work and caches may take together. */
+  get roomBytes(): number {
+    return Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, ROOM_MIN * this.bytesMax);
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.roomBytes - this.workBytes);
+  }
+
+  /** Whether one more unit of this work fits. */
+  hasRoom(name: keyof typeof WORK): boolean {
+    return !this.isTight && WORK[name].unitBytes <= this.freeBytes;
+  }
+
+  draw(name: keyof typeof WORK, units = 1): Drawn {
+    let heldBytes = 0;
+    const resize = (wanted: number): void => {
+      const moreBytes = wanted * WORK[name].unitBytes - heldBytes;
+      heldBytes += moreBytes;
+      this.workBytes += moreBytes;
+    };
+    resize(units);
+    return { resize, [Symbol.dispose]: () => resize(0) };
+  }
+
+  addCache(cache: Shrinking): void {
+    const weak = new WeakRef(cache);
+    this.caches.add(weak);
+    this.collected.register(cache, weak);
+  }
+
+  /** Shrinks the caches to `part` of their size, and to half of what is free: what they drop is garbage for a while. */
+  fitCaches(part = 1): void {
+    const caches = [...this.caches].flatMap((cache) => cache.deref() ?? []);
+    const sizeBytes = caches.reduce((sum, cache) => sum + cache.sizeBytes, 0);
+    // Without any cache, background work would read each block again for each record.
+    const allowedBytes = Math.max(this.freeBytes / 2, this.roomBytes / 16);
+    for (const cache of caches) cache.shrink(Math.min(part, allowedBytes / (sizeBytes || 1)));
+  }
+}
+
+/** The budget of this process. */
+export const memory = new Budget();

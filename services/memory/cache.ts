@@ -1,0 +1,89 @@
+import { LRUCache } from "lru-cache";
+import { type Budget, memory, type Shrinking } from "./budget.js";
+import { CACHES, type CacheKind } from "./consumers.js";
+
+interface Entry<Value> {
+  readonly value: Value;
+  usedMs: number;
+}
+
+export interface CacheOptions<Value> {
+  /** In the units of its kind. Needed where a setting holds it. */
+  readonly limit?: number;
+  /** One for each entry by default. */
+  readonly unitsOf?: (value: Value) => number;
+  readonly budget?: Budget;
+}
+
+/** Keeps the values that were used last: up to its own limit, and fewer when the budget needs the memory. */
+export class Cache<Key extends string, Value extends {}> implements Shrinking {
+  private readonly entries: LRUCache<Key, Entry<Value>>;
+  // Not LRUCache.fetch: that fails a load whose key is evicted meanwhile.
+  private readonly loading = new Map<Key, Promise<Value>>();
+  private readonly kind: CacheKind;
+  private readonly budget: Budget;
+  /** Many caches stay empty, and those cost the budget nothing. */
+  private isCounted = false;
+
+  constructor(name: keyof typeof CACHES, { limit, unitsOf = () => 1, budget = memory }: CacheOptions<Value> = {}) {
+    this.kind = CACHES[name];
+    this.budget = budget;
+    this.entries = new LRUCache({
+      maxSize: Math.max(1, limit ?? Number(this.kind.limit)),
+      sizeCalculation: ({ value }) => Math.max(1, unitsOf(value)),
+    });
+  }
+
+  get(key: Key): Value | undefined {
+    const entry = this.entries.get(key);
+    if (entry) entry.usedMs = this.budget.nowMs;
+    return entry?.value;
+  }
+
+  /** As `get`, but does not count as a use. */
+  peek(key: Key): Value | undefined {
+    return this.entries.peek(key)?.value;
+  }
+
+  set(key: Key, value: Value): void {
+    if (!this.isCounted) this.budget.addCache(this);
+    this.isCounted = true;
+    this.entries.set(key, { value, usedMs: this.budget.nowMs });
+  }
+
+  /** The kept value, or else what `read` gives. Callers that ask at once share one read. */
+  async load(key: Key, read: () => Promise<Value>): Promise<Value> {
+    const known = this.get(key) ?? this.loading.get(key);
+    if (known) return known;
+    const loaded = read();
+    this.loading.set(key, loaded);
+    try {
+      const value = await loaded;
+      this.set(key, value);
+      return value;
+    } finally {
+      this.loading.delete(key);
+    }
+  }
+
+  delete(key: Key): void {
+    this.entries.delete(key);
+  }
+
+  clear(): void {
+    this.entries.clear();
+  }
+
+  get sizeBytes(): number {
+    return this.entries.calculatedSize * this.kind.unitBytes;
+  }
+
+  shrink(part: number): void {
+    const { entries } = this;
+    const unitsMax = part * entries.calculatedSize;
+    const idleSinceMs = this.budget.nowMs - this.kind.idleMs;
+    while (entries.size > 0 && entries.rvalues().next().value!.usedMs < idleSinceMs) entries.pop();
+    // The newest entry is in use, and may be as dear as a directory of a million names.
+    while (entries.size > 1 && entries.calculatedSize > unitsMax) entries.pop();
+  }
+}

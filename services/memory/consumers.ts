@@ -1,0 +1,73 @@
+/**
+ * What bounds the memory of a replica. The setting `memoryBytesMax` bounds its resident size, and is divided so:
+ *
+ *     | the process | calls and background work -->      <-- caches | garbage |
+ *
+ * Work draws its bytes from the budget (budget.ts). Caches get half of what work leaves (cache.ts), and garbage gets the
+ * rest. The figures below are estimates, so the governor also measures the process, and corrects them (governor.ts).
+ */
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const MINUTE_MS = 60_000;
+
+/** What the process takes whatever its callers do. */
+export const PROCESS = [
+  { what: "Node's code and libraries", bytes: 70 * MIB },
+  { what: "the service's code, its small tables of fixed size, and V8's young generation", bytes: 70 * MIB },
+  { what: "the threads for the volume, for packs and for scans; idle ones end", bytes: 60 * MIB },
+] as const;
+
+interface Consumer {
+  readonly what: string;
+  /** What it counts, and about how much memory one of those takes. */
+  readonly unit: string;
+  readonly unitBytes: number;
+}
+
+export interface CacheKind extends Consumer {
+  /** Its own limit in units, or the setting that holds it. */
+  readonly limit: number | string;
+  /** An entry goes when it was not used for so long. Most keys die with a pack or a revision, and would only pile up. */
+  readonly idleMs: number;
+}
+
+const inBytes = { unit: "byte", unitBytes: 1, idleMs: 5 * MINUTE_MS };
+const per = (unit: string, unitBytes: number, idleMs = 5 * MINUTE_MS) => ({ unit, unitBytes, idleMs });
+
+/** At the limit, all caches shrink by the same part. */
+export const CACHES = {
+  records: { what: "decoded journal records", ...inBytes, limit: "recordsCachedBytesMax" },
+  // Those that stay longer reach V8's old generation.
+  passingRecords: { what: "the records that a pass over a tree has read last", ...inBytes, limit: 6 * MIB },
+  // Without its entry, a file may have to be read whole.
+  seenFiles: { what: "attributes of live files", ...per("path", 300, Infinity), limit: "headsCachedMax" },
+  batons: { what: "where batons were seen last", ...per("path", 300, Infinity), limit: "headsCachedMax" },
+  chains: { what: "chains of revisions that borrow, in journals", ...per("run", 512), limit: 40_000 },
+  layouts: { what: "revisions that lend, in packs", ...per("run", 80), limit: 200_000 },
+  gaps: { what: "ranges of removed revisions", ...per("range", 80), limit: 100_000 },
+  packDirectories: { what: "directories of packs", ...inBytes, limit: 64 * MIB },
+  // Contents and tables have a cache each, so that one large download does not push out all tables.
+  packContents: { what: "blocks of contents", ...inBytes, limit: 16 * MIB },
+  packTables: { what: "blocks of records", ...inBytes, limit: 8 * MIB },
+  headSections: { what: "sections of head tables", ...inBytes, limit: 12 * MIB },
+  headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
+  receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },
+  provenChanges: { what: "changes that watches have checked", ...per("change", 250), limit: 100_000 },
+  // The names wait for the call for the next page.
+  listings: { what: "sorted names of large directories", ...per("entry", 100, 30_000), limit: "listEntriesMax" },
+  reportPages: { what: "sums of the pages of reports", ...inBytes, limit: 16 * MIB },
+} as const satisfies Record<string, CacheKind>;
+
+export interface WorkKind extends Consumer {
+  /** Background work is never refused and never waits, because calls may be waiting for it. */
+  readonly atLimit: "takes smaller steps" | "goes on";
+}
+
+/** The buffers and tables of calls and of background work. */
+export const WORK = {
+  treePaths: { what: "large transactions", unit: "path", unitBytes: 720, atLimit: "goes on" },
+  compaction: { what: "compaction", unit: "step", unitBytes: 80 * MIB, atLimit: "takes smaller steps" },
+  rewrite: { what: "merges and rewrites of packs", unit: "path", unitBytes: KIB, atLimit: "goes on" },
+  capture: { what: "captures, also for snapshots", unit: "capture", unitBytes: 56 * MIB, atLimit: "goes on" },
+} as const satisfies Record<string, WorkKind>;

@@ -1,0 +1,84 @@
+/**
+ * Holds the resident size of the process below its budget. V8 and glibc know nothing of that budget: left alone, they
+ * keep more garbage and freed memory than there is live data. The fuller the budget, the more the governor does:
+ *
+ *     always        caches fit beside the work; the heap may grow by what is left, and double at most
+ *     from 3/4 on   the budget is tight: freed memory goes back to the system every second
+ *     from 9/10 on  the caches are halved, and the heap is collected at once
+ */
+import { setFlagsFromString } from "node:v8";
+import { type Budget, PLANNED } from "./budget.js";
+
+const LOOK_MS = 100;
+const TIGHT = 3 / 4;
+/** By how many percent the heap may grow between two collections. With half, a write takes a fifth more CPU time. */
+const GROWTH = { min: 20, max: 100, step: 10 };
+const TRIM_MS = { usual: 10_000, tight: 1_000 };
+/** Collections at once stop the event loop. After each, it runs at least so many times as long. */
+const REST_FACTOR = 10;
+const REST_MS_MIN = 1_000;
+/** A cgroup also counts the kernel's memory, and the processes that the replica starts. */
+const OF_CGROUP = 0.9;
+
+/** The setting, or less in a smaller cgroup. Without a cgroup's limit, Node reports 0 or a huge number. */
+export const budgetBytesOf = (memoryBytesMax: number, cgroupBytes = process.constrainedMemory()): number =>
+  Math.min(memoryBytesMax, Math.floor(OF_CGROUP * cgroupBytes) || memoryBytesMax);
+
+/** What the governor measures and moves. */
+export interface Runtime {
+  usage(): Pick<NodeJS.MemoryUsage, "rss" | "heapUsed" | "external">;
+  nowMs(): number;
+  letHeapGrow(percent: number): void;
+  collect(): void;
+  /** Gives freed memory back to the system. */
+  trim(isTight: boolean): void;
+}
+
+export class Governor {
+  private percent = 0;
+  private trimmedMs = 0;
+  private restsUntilMs = 0;
+
+  constructor(
+    private readonly budget: Budget,
+    private readonly runtime: Runtime,
+  ) {}
+
+  look(): void {
+    const { budget, runtime } = this;
+    const { rss, heapUsed, external } = runtime.usage();
+    const nowMs = runtime.nowMs();
+    budget.nowMs = nowMs;
+    budget.isTight = rss > TIGHT * budget.bytesMax;
+    // V8 applies this at its next collection, to what survives. That is no more than the heap and its buffers hold now.
+    const steps = Math.floor((100 * (PLANNED * budget.bytesMax - rss)) / (heapUsed + external) / GROWTH.step);
+    const percent = Math.min(GROWTH.max, Math.max(GROWTH.min, steps * GROWTH.step));
+    if (percent !== this.percent) runtime.letHeapGrow(percent);
+    this.percent = percent;
+
+    const isFull = rss > PLANNED * budget.bytesMax && nowMs >= this.restsUntilMs;
+    budget.fitCaches(isFull ? 1 / 2 : 1);
+    if (isFull) {
+      runtime.collect();
+      this.restsUntilMs = nowMs + Math.max(REST_MS_MIN, REST_FACTOR * (runtime.nowMs() - nowMs));
+    }
+    if (isFull || nowMs - this.trimmedMs >= (budget.isTight ? TRIM_MS.tight : TRIM_MS.usual)) {
+      this.trimmedMs = nowMs;
+      runtime.trim(budget.isTight);
+    }
+  }
+}
+
+/** Governs this process from now on. */
+export function govern(budget: Budget, memoryBytesMax: number, trim: Runtime["trim"]): void {
+  budget.bytesMax = budgetBytesOf(memoryBytesMax);
+  const governor = new Governor(budget, {
+    usage: () => process.memoryUsage(),
+    nowMs: () => performance.now(),
+    letHeapGrow: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
+    // Needs `--expose-gc` (node-arguments.ts).
+    collect: () => globalThis.gc?.(),
+    trim,
+  });
+  setInterval(() => governor.look(), LOOK_MS).unref();
+}
