@@ -2,7 +2,7 @@ import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ContentChunk, type ContentHeader, ContentHeaderSchema, type ContentTrailer } from "#gen/common_pb.js";
-import { LinkRevisionError, meaningOf, OverloadedError, RevisionCorruptError } from "../errors/index.js";
+import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
 import { sameBytes } from "../model/content.js";
 import { shownName } from "../model/entry-name.js";
 import type { FileInfo } from "../model/file-info.js";
@@ -42,14 +42,11 @@ export const rangeOf = (request: { path: string; offset: bigint; limit: bigint }
 
 /** Sends contents as header, chunks and trailer. A stream that was cut off or is damaged has no trailer (I9). */
 export class Reading {
-  private underWay = 0;
-
   constructor(
     private readonly volumeName: string,
     private readonly files: Files,
     private readonly revisions: Revisions,
     private readonly store: Store,
-    private readonly readsMax: number,
   ) {}
 
   async live(range: Range): Promise<Several<DownloadMessage>> {
@@ -58,7 +55,6 @@ export class Reading {
 
   /** All of a small live file, to be sent in one write. Undefined when `opened` has to look closer. */
   private async whole(range: Range): Promise<[DownloadMessage, ...DownloadMessage[]] | undefined> {
-    using _slot = this.takeSlot();
     const known = await this.files.whole(range.path);
     if (!known) return undefined;
     const { info, bytes } = known;
@@ -74,7 +70,6 @@ export class Reading {
   }
 
   private async *opened(range: Range): AsyncGenerator<DownloadMessage> {
-    using _slot = this.takeSlot();
     const { handle, info } = await this.files.open(range.path);
     await using open = handle;
     const [from, to] = within(range, info.sizeBytes);
@@ -108,7 +103,6 @@ export class Reading {
   }
 
   async *revision(range: Range, revision: number): AsyncGenerator<DownloadMessage> {
-    using _slot = this.takeSlot();
     const info = await this.revisions.find(range.path, revision);
     const content = info.content;
     if (!content) refuse("revision", `${info.revision} is a delete and has no content`);
@@ -133,16 +127,6 @@ export class Reading {
     const digest = createHash("sha256");
     const sentBytes = yield* chunksOf(chunks, 0, digest);
     yield trailerOf(sentBytes, digest.digest());
-  }
-
-  private takeSlot(): Disposable {
-    if (this.underWay >= this.readsMax) throw new OverloadedError({ what: "reads under way", limit: this.readsMax });
-    this.underWay += 1;
-    return {
-      [Symbol.dispose]: () => {
-        this.underWay -= 1;
-      },
-    };
   }
 }
 

@@ -1,4 +1,3 @@
-import { OverloadedError } from "../errors/index.js";
 import type { FilePath } from "../model/path.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { Fold, type StatusEntry } from "./fold.js";
@@ -29,22 +28,9 @@ const noneOfEach = (): Record<Kind, number> => ({ new: 0, changed: 0, deleted: 0
 
 /** Tells what a capture would store, and changes nothing. */
 export class Status {
-  private underWay = 0;
+  constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume">) {}
 
-  constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume" | "limits">) {}
-
-  async *of(request: StatusRequest): AsyncGenerator<StatusEvent> {
-    const limit = this.dependencies.limits.capturesMax;
-    if (this.underWay >= limit) throw new OverloadedError({ what: "comparisons of trees under way", limit });
-    this.underWay += 1;
-    try {
-      yield* this.compare(request);
-    } finally {
-      this.underWay -= 1;
-    }
-  }
-
-  private async *compare({ fold: isFolded, entriesMax, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
+  async *of({ fold: isFolded, entriesMax, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
     const { captures, volume } = this.dependencies;
     const counts: StatusCounts = { ...noneOfEach(), examined: 0, sizeBytes: 0 };
     const sent = noneOfEach();

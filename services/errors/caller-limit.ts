@@ -3,8 +3,8 @@ import { SafeOperationError } from "./safe-operation-error.js";
 /** One caller asks for more than its part. The replica may have room for others. */
 export class CallerLimitError extends SafeOperationError {
   /** `setting` is the one from which the limit follows; empty when the limit is fixed. */
-  constructor(details: { what: string; limit: number; setting: string }, retryAfterMs = 200) {
-    const { what, limit, setting } = details;
+  constructor(details: { what: string; limit: number; setting: string; identity?: string }, retryAfterMs = 200) {
+    const { what, limit, setting, identity } = details;
     const raise = setting && `, or ask an administrator to raise ${setting}`;
     // A flood makes one for each call, and nobody reads its stack, which is a sixth of the work of refusing.
     const { stackTraceLimit } = Error;
@@ -12,7 +12,7 @@ export class CallerLimitError extends SafeOperationError {
     super(
       "LIMIT_EXCEEDED",
       "RESOURCE_EXHAUSTED",
-      `You have reached the limit of ${limit} ${what} for one caller. Nothing was changed; try again in ${retryAfterMs} ms${raise}.`,
+      `You${identity ? ` (${identity})` : ""} have reached the limit of ${limit} ${what} for one caller. Nothing was changed; try again in ${retryAfterMs} ms${raise}.`,
       { metadata: details, retryAfterMs },
     );
     Error.stackTraceLimit = stackTraceLimit;

@@ -29,12 +29,21 @@ export class IndexUnavailableError extends RecoveryError {
 }
 
 export class OverloadedError extends RecoveryError {
-  constructor(details: { what: string; limit: number }) {
+  /** `whose` is a sentence about who holds the place, and `setting` raises the limit. */
+  constructor(details: {
+    what: string;
+    limit: number;
+    whose?: string;
+    setting?: string;
+    isOnVolume?: true | undefined;
+  }) {
+    const { what, limit, whose, setting, isOnVolume } = details;
+    const raise = setting ? `, or ask an administrator to raise ${setting}` : "";
     super(
       "LIMIT_EXCEEDED",
       "RESOURCE_EXHAUSTED",
-      `This replica has reached its limit of ${details.limit} ${details.what}. Nothing was changed; try again shortly.`,
-      { metadata: details, retryAfterMs: 200 },
+      `This ${isOnVolume ? "volume" : "replica"} has reached its limit of ${limit} ${what}. ${whose ? `${whose} ` : ""}Nothing was changed; try again shortly${raise}.`,
+      { metadata: { what, limit }, retryAfterMs: 200 },
     );
   }
 }

@@ -232,11 +232,16 @@ export class VolumeUnknownError extends ValidationError {
 }
 
 export class LimitExceededError extends ValidationError {
-  constructor(details: { field: string; limit: string; found?: string }, facts: Facts = {}) {
+  /** `whose` is a sentence about who holds what the limit counts. */
+  constructor(
+    about: { field: string; limit: string; found?: string; whose?: string; advice?: string },
+    facts: Facts = {},
+  ) {
+    const { whose, advice = "stay below the limit", ...details } = about;
     super(
       "LIMIT_EXCEEDED",
       "INVALID_ARGUMENT",
-      `${details.field} is over the limit of ${details.limit}. Nothing was changed; stay below the limit.`,
+      `${details.field} is over the limit of ${details.limit}. ${whose ? `${whose} ` : ""}Nothing was changed; ${advice}.`,
       {
         ...facts,
         metadata: { ...details },

@@ -1,21 +1,23 @@
 /** Counts what each caller has under way. */
 export class Tally {
+  total = 0;
   private readonly counts = new Map<string, number>();
 
   of(key: string): number {
     return this.counts.get(key) ?? 0;
   }
 
-  /** Counts `amount` until the result is disposed. */
-  add(key: string, amount = 1): Disposable {
-    this.counts.set(key, this.of(key) + amount);
-    return {
-      [Symbol.dispose]: () => {
-        const left = this.of(key) - amount;
-        if (left > 0) this.counts.set(key, left);
-        else this.counts.delete(key);
-      },
-    };
+  change(key: string, more: number): void {
+    const count = this.of(key) + more;
+    this.total += more;
+    if (count > 0) this.counts.set(key, count);
+    else this.counts.delete(key);
+  }
+
+  /** Counts one until the result is disposed. */
+  add(key: string): Disposable {
+    this.change(key, 1);
+    return { [Symbol.dispose]: () => this.change(key, -1) };
   }
 }
 

@@ -1,5 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
+import { OWN_WORK } from "../access/shares.js";
 import { baseNameOf, type FilePath } from "../model/path.js";
 import { Diffs, SIDE_BYTES_MAX } from "../read/diff/diffs.js";
 import type { PastDependencies } from "./dependencies.js";
@@ -96,7 +97,7 @@ export class Patch {
     const [base, target] = [older, newer].map((blob) => blob?.bytes && new Uint8Array(blob.bytes));
     const pair = { path: "-", base, target, contextLines: this.contextLines };
     const sizeBytes = (base?.length ?? 0) + (target?.length ?? 0);
-    const { diff, truncated } = await this.diffs.compare(sizeBytes, async () => pair, "", this.signal);
+    const { diff, truncated } = await this.diffs.compare(sizeBytes, async () => pair, OWN_WORK, this.signal);
     return truncated ? undefined : diff.slice(diff.indexOf("\n@@ ") + 1);
   }
 }

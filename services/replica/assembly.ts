@@ -8,7 +8,6 @@ import { captureService } from "../api/capture/service.js";
 import { Copies } from "../api/file-ops/copies.js";
 import { fileOpsService } from "../api/file-ops/service.js";
 import { Calls } from "../api/grpc/call.js";
-import { withinShare } from "../api/grpc/caller-limits.js";
 import { Server, type Services } from "../api/grpc/server.js";
 import { historyService } from "../api/history/service.js";
 import { lockService } from "../api/locks/service.js";
@@ -309,14 +308,13 @@ function serve(
   const { volumeName, auditReads } = config;
   const audit = auditOf(engine, notices, config, log, access);
   const { trail } = audit;
-  const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
   const imports = new Imports(engine, config);
   const around = { ...access, trail, aborting: state.aborting, archives: imports, log };
   const restores = buildRestores(engine, config, around);
   const mutations = new Mutations(
     volumeName,
     config,
-    carryingPolicies(submit, engine.history.manifests, restores.managed),
+    carryingPolicies(engine.submit, engine.history.manifests, restores.managed),
     engine.uploads,
     files,
     state,
@@ -324,7 +322,7 @@ function serve(
     clientLocks,
     engine.contents,
   );
-  const reading = new Reading(volumeName, files, revisions, engine.store, config.readsMax);
+  const reading = new Reading(volumeName, files, revisions, engine.store);
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
   const chains = new Chains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);

@@ -61,5 +61,5 @@ export function buildCapturing(
       log.warn({ error: String(error) }, "a scheduled capture cannot start");
     },
   });
-  return { jobs, schedules, scheduler, status: new Status({ ...engine, limits }) };
+  return { jobs, schedules, scheduler, status: new Status(engine) };
 }

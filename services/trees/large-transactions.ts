@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { permitOf } from "../access/shares.js";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError, SafeOperationError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
 import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
@@ -110,7 +111,7 @@ export class LargeTransactions {
     const { volume } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
     if (replayed) return replayed;
-    using own = change.load ? undefined : this.loads.begin();
+    using own = change.load ? undefined : this.loads.begin(permitOf(operation));
     for (const list of own ? [change.intents, change.wholes ?? [], change.checks ?? []] : [])
       for (const { path } of list) own?.add(path);
     const load = (change.load ?? own) as Load;

@@ -1,9 +1,8 @@
-import { OverloadedError, TreeLimitError } from "../errors/index.js";
+import { type Permit, Shares } from "../access/shares.js";
+import { TreeLimitError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
 import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change.js";
 
-/** The paths of all large transactions in one replica. Small ones still fit beside one at the limit (I14). */
-const PATHS_MAX = TREE_PATHS_MAX + 30_000;
 /** What a transaction counts besides its paths, for its buffers and open files. */
 const OWN_PATHS = 500;
 /** So many characters take about the memory of one more path. */
@@ -14,30 +13,22 @@ export const pathLimitError = (field: string): TreeLimitError =>
 
 /** Counts what the large transactions of a replica hold in memory. */
 export class Loads {
-  private total = 0;
+  private readonly paths = new Shares("treePaths", {});
   private readonly drawn = memory.draw("treePaths", 0);
 
-  private change(more: number): void {
-    this.total += more;
-    this.drawn.resize(this.total);
-  }
-
-  /** The share of one transaction, until it is disposed of. Throws when the replica has too much. */
-  begin(): Load & Disposable {
-    let [paths, characters, held] = [0, 0, 0];
+  /** The load of one transaction, until it is disposed of. Throws when the replica has too much. */
+  begin(permit: Permit): Load & Disposable {
+    const held = this.paths.take(permit, OWN_PATHS);
+    let [paths, characters] = [0, 0];
     const count = (morePaths: number, moreCharacters: number): void => {
       paths += morePaths;
       characters += moreCharacters;
       if (paths > TREE_PATHS_MAX) throw pathLimitError("operations");
       if (characters > TREE_NAMES_MAX)
         throw new TreeLimitError({ field: "operations", limit: `${TREE_NAMES_MAX >> 20} MiB of names and attributes` });
-      const wanted = OWN_PATHS + Math.max(paths, Math.ceil(characters / CHARACTERS_IN_PATH));
-      if (wanted > held && this.total - held + wanted > PATHS_MAX)
-        throw new OverloadedError({ what: "paths of large transactions", limit: PATHS_MAX });
-      this.change(wanted - held);
-      held = wanted;
+      held.resize(OWN_PATHS + Math.max(paths, Math.ceil(characters / CHARACTERS_IN_PATH)));
+      this.drawn.resize(this.paths.total);
     };
-    count(0, 0);
     return {
       add: (path, more = 0) => count(1, path.length + more),
       remove: (path) => count(-1, -path.length),
@@ -46,8 +37,8 @@ export class Loads {
         return { [Symbol.dispose]: () => count(marked.paths - paths, marked.characters - characters) };
       },
       [Symbol.dispose]: () => {
-        this.change(-held);
-        held = 0;
+        held[Symbol.dispose]();
+        this.drawn.resize(this.paths.total);
       },
     };
   }

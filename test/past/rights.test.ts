@@ -87,19 +87,12 @@ test("the past shows a caller no path that it may not read, not in a count or a 
   );
 });
 
-test("reads of the past count against a caller's bytes, and one caller gets half of the scans", async () => {
-  const settings = { callerCallsPerSecondMax: 0, callerStreamsMax: 0, callsMax: 100, readsMax: 100 };
+test("reads of the past count against a caller's bytes", async () => {
+  const settings = { callerCallsPerSecondMax: 0, callerStreamsMax: 0 };
   const limitsOf = (callerBytesPerSecondMax: number) => {
-    const limits = new CallerLimits({ ...settings, callerBytesPerSecondMax, watchersMax: 9, lockWatchesMax: 9 });
+    const limits = new CallerLimits({ ...settings, callerBytesPerSecondMax });
     return (identity: string, method: DescMethod) => limits.admit({ identity } as Caller, "", method, () => ({}));
   };
-  const admit = limitsOf(0);
-  const scans = [history.diffTree, history.getUsage, history.diffTree, history.getUsage].map((rpc) => admit("a", rpc));
-  for (const rpc of [history.diffTree, history.getUsage]) assert.throws(() => admit("a", rpc), /scans of trees/);
-  admit("b", history.diffTree);
-  scans[0]?.[Symbol.dispose]();
-  admit("a", history.getUsage);
-
   const chunk = { data: Buffer.alloc(100_000) };
   for (const [rpc, message] of [
     [history.readPast, { part: { case: "chunk", value: chunk } }],

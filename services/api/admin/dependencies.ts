@@ -1,9 +1,9 @@
 import type { AdminService } from "#gen/admin_service_pb.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import type { IncidentWatchLimits } from "../../monitoring/incidents/watch.js";
 import type { Reports } from "../../monitoring/report/reports.js";
 import type { Handlers } from "../grpc/call.js";
-import type { WatchEventsLimits } from "./watch-events.js";
 
 /** What became of the changes that were under way when a replica began to drain. */
 export interface Drained {
@@ -27,7 +27,7 @@ export interface AdminDependencies {
   readonly incidents: Incidents;
   readonly reports: Reports;
   readonly audit: Audit;
-  readonly limits: WatchEventsLimits & { readonly drainMs: number; readonly drainMsMax: number };
+  readonly limits: IncidentWatchLimits & { readonly drainMs: number; readonly drainMsMax: number };
 }
 
 /** The handler of one RPC of AdminService. */

@@ -1,5 +1,4 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { OverloadedError } from "../../errors/index.js";
 import { fromAnchor } from "../../monitoring/audit/entry.js";
 import { verifyTrail } from "../../monitoring/audit/verifier.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
@@ -8,30 +7,23 @@ import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 const ANCHORS_MAX = 1_000;
 
 export function verifyAudit({ volumeName, audit: { catalog, trail } }: AdminDependencies): AdminHandler<"verifyAudit"> {
-  let isRunning = false;
   return async ({ volume, anchors }, { signal }) => {
     checkVolume(volume, volumeName);
     if (anchors.length > ANCHORS_MAX) refuse("anchors", `must be at most ${ANCHORS_MAX}`);
     for (const [index, anchor] of anchors.entries())
       if (!fromAnchor(anchor)) refuse(`anchors[${index}]`, "must be an anchor as the log has it: CHAIN.NUMBER:SHA256");
-    if (isRunning) throw new OverloadedError({ what: "verification of the audit trail", limit: 1 });
-    isRunning = true;
-    try {
-      // This anchor comes from memory, so it also shows when this replica's own chain was cut off or removed.
-      const anchor = await trail?.seal().catch(() => undefined);
-      const verdict = await verifyTrail(catalog.volume, anchor ? [...anchors, anchor] : anchors, signal);
-      const { problems, problemCount, chainCount, callCount, startMs, removedMs } = verdict;
-      return {
-        problems,
-        problemCount: BigInt(problemCount),
-        chainCount: BigInt(chainCount),
-        eventCount: BigInt(callCount),
-        ...(startMs !== undefined && { startTime: timestampFromMs(startMs) }),
-        ...(removedMs !== undefined && { removedTime: timestampFromMs(removedMs) }),
-        anchor: problemCount === 0 ? (anchor ?? "") : "",
-      };
-    } finally {
-      isRunning = false;
-    }
+    // This anchor comes from memory, so it also shows when this replica's own chain was cut off or removed.
+    const anchor = await trail?.seal().catch(() => undefined);
+    const verdict = await verifyTrail(catalog.volume, anchor ? [...anchors, anchor] : anchors, signal);
+    const { problems, problemCount, chainCount, callCount, startMs, removedMs } = verdict;
+    return {
+      problems,
+      problemCount: BigInt(problemCount),
+      chainCount: BigInt(chainCount),
+      eventCount: BigInt(callCount),
+      ...(startMs !== undefined && { startTime: timestampFromMs(startMs) }),
+      ...(removedMs !== undefined && { removedTime: timestampFromMs(removedMs) }),
+      anchor: problemCount === 0 ? (anchor ?? "") : "",
+    };
   };
 }

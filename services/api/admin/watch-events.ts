@@ -6,7 +6,6 @@ import {
   type WatchEventsResponse,
   WatchEventsResponseSchema,
 } from "#gen/admin_service_pb.js";
-import { OverloadedError } from "../../errors/index.js";
 import { merged } from "../../model/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import { type FollowedEvent, Follower } from "../../monitoring/audit/follower.js";
@@ -24,10 +23,6 @@ import { toIncident } from "../grpc/incident.js";
 import { toPageToken } from "../grpc/page-token.js";
 import { toAuditEvent } from "./audit-event.js";
 import type { AdminDependencies, AdminHandler } from "./dependencies.js";
-
-export interface WatchEventsLimits extends IncidentWatchLimits {
-  readonly eventWatchesMax: number;
-}
 
 const SEVERITIES: Record<IncidentKind, EventSeverity> = {
   REPLICA_DEAD: EventSeverity.WARNING,
@@ -47,13 +42,11 @@ const SEVERITIES: Record<IncidentKind, EventSeverity> = {
 
 /** Sends an event when an incident begins, and another one when it is resolved; and the audit trail, if asked. */
 export class WatchEvents {
-  private watches = 0;
-
   constructor(
     private readonly volumeName: string,
     private readonly incidents: Incidents,
     private readonly audit: Audit,
-    private readonly limits: WatchEventsLimits,
+    private readonly limits: IncidentWatchLimits,
   ) {}
 
   async *run(request: WatchEventsRequest, { signal }: CallContext): AsyncGenerator<WatchEventsResponse> {
@@ -66,24 +59,16 @@ export class WatchEvents {
     const isKnown = isPosition(from) && (inTrail.length === 0 || resumed);
     if (toPageToken(token) !== request.resumeToken || (token !== "" && !isKnown))
       refuse("resume_token", "must come from an earlier event");
-    const { eventWatchesMax } = this.limits;
-    if (this.watches >= eventWatchesMax)
-      throw new OverloadedError({ what: "watches of events", limit: eventWatchesMax });
-    this.watches += 1;
-    try {
-      // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
-      const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
-      const incidents = watchIncidents(this.incidents, from, this.limits, signal, isWanted);
-      const follower = request.includeAudit ? (resumed ?? (await this.followFromNow())) : undefined;
-      const positions = follower ? [from, follower.position] : [from];
-      for await (const told of follower ? this.withTrail(incidents, follower, from === "", signal) : incidents) {
-        positions["followed" in told ? 1 : 0] = told.position;
-        const message = "followed" in told ? this.fromTrail(told.followed) : this.toEvent(told.event);
-        message.resumeToken = toPageToken(positions.join("|"));
-        yield message;
-      }
-    } finally {
-      this.watches -= 1;
+    // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
+    const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
+    const incidents = watchIncidents(this.incidents, from, this.limits, signal, isWanted);
+    const follower = request.includeAudit ? (resumed ?? (await this.followFromNow())) : undefined;
+    const positions = follower ? [from, follower.position] : [from];
+    for await (const told of follower ? this.withTrail(incidents, follower, from === "", signal) : incidents) {
+      positions["followed" in told ? 1 : 0] = told.position;
+      const message = "followed" in told ? this.fromTrail(told.followed) : this.toEvent(told.event);
+      message.resumeToken = toPageToken(positions.join("|"));
+      yield message;
     }
   }
 

@@ -133,7 +133,7 @@ export class UploadFile {
     // Checked before the upload is taken over: a call that only asks how far it got must not end the stream that sends.
     const refusal = refusalOf(wanted, first, await uploads.heldBytes(identity));
     if (refusal) return (await this.earlier(wanted)) ?? fail(refusal);
-    return await uploads.resume(identity, signal, async (upload) => {
+    return await uploads.resume(identity, context.rights.permit(context.caller), signal, async (upload) => {
       // Checked again: another stream may have changed the upload meanwhile.
       const late = refusalOf(wanted, first, upload.sizeBytes);
       if (late) throw late;

@@ -9,7 +9,6 @@ import {
   DrainingError,
   NotImplementedError,
   OutcomeUnknownError,
-  OverloadedError,
   type SafeOperationError,
   VolumeUnavailableError,
   WatchRenewedError,
@@ -20,6 +19,7 @@ import { toClientError } from "../../storage/protocol/client-error.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
+import { type CallHoldings, type CallPlaceLimits, CallPlaces } from "./call-places.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import { type Request, readRequest, Undecoded, Unreadable } from "./definition.js";
@@ -70,9 +70,7 @@ type Reply<M extends DescMethod> = MessageInitShape<M["output"]>;
 type RequestStream = Wire & grpc.ServerReadableStream<object, object>;
 export type AnyHandler = (input: unknown, context: CallContext) => Promise<object> | Several<object>;
 
-export interface CallLimits extends CallerLimitSettings {
-  /** Calls at once, over all connections. */
-  readonly callsMax: number;
+export interface CallLimits extends CallerLimitSettings, CallPlaceLimits {
   /** How long a download waits for a caller that takes no message. */
   readonly readIdleMs: number;
   /** After this time a watch of a caller with a name has to begin again, so that its credentials are checked. */
@@ -115,6 +113,7 @@ interface OpenCall {
   readonly drained: AbortController | undefined;
   caller: Caller;
   allowance: Allowance | undefined;
+  holdings: CallHoldings | undefined;
   rights: Rights;
   admission: Admission | undefined;
   /** Why the caller may no longer make the call. */
@@ -123,15 +122,16 @@ interface OpenCall {
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
 export class Calls {
-  private underWay = 0;
   private readonly open = new Set<OpenCall>();
   private readonly callerLimits: CallerLimits;
+  private readonly places: CallPlaces;
 
   constructor(
     private readonly limits: CallLimits,
     private readonly dependencies: CallsDependencies,
   ) {
     this.callerLimits = new CallerLimits(limits);
+    this.places = new CallPlaces(limits);
   }
 
   /** How many calls with a stream are open. */
@@ -187,15 +187,8 @@ export class Calls {
   run(method: DescMethod, handler: AnyHandler | undefined, wire: Wire, callback: UnaryCallback | undefined): void {
     const rpc = { service: method.parent.typeName, method: method.name };
     const carrier = { get: (key: string) => wire.metadata.get(key)[0]?.toString() };
-    this.underWay += 1;
-    traced(carrier, rpc, (span) => this.handle(this.begin(method, wire, callback, span), handler)).then(
-      () => {
-        this.underWay -= 1;
-      },
-      (error: unknown) => {
-        this.underWay -= 1;
-        this.dependencies.error(error, method.name);
-      },
+    traced(carrier, rpc, (span) => this.handle(this.begin(method, wire, callback, span), handler)).catch(
+      (error: unknown) => this.dependencies.error(error, method.name),
     );
   }
 
@@ -211,8 +204,8 @@ export class Calls {
       this.admit(call, host);
       decode(call);
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
-      this.checkLoad();
       this.authorize(call);
+      call.holdings?.take(call.rights);
       this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
       // The wait comes after this, so that a caller who loses its rights meanwhile gets no turn.
       if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);
@@ -230,6 +223,7 @@ export class Calls {
     } finally {
       clearTimeout(renewal);
       call.allowance?.[Symbol.dispose]();
+      call.holdings?.[Symbol.dispose]();
     }
   }
 
@@ -246,6 +240,7 @@ export class Calls {
       drained: streamsRequests(method) || isWatch(method) ? new AbortController() : undefined,
       caller: NO_NAME,
       allowance: undefined,
+      holdings: undefined,
       rights: ALL_RIGHTS,
       admission: undefined,
       withdrawal: undefined,
@@ -262,13 +257,8 @@ export class Calls {
     if (audit) audit.identity = caller.identity;
     // The call may have been answered meanwhile. A change that began after that would contradict the answer.
     if (ended.reason !== undefined) throw ended.reason;
-    if (caller !== NO_NAME || this.callerLimits.isSet)
-      call.allowance = this.callerLimits.admit(caller, host, method, () => decode(call));
-  }
-
-  private checkLoad(): void {
-    if (this.underWay > this.limits.callsMax)
-      throw new OverloadedError({ what: "calls under way", limit: this.limits.callsMax });
+    call.holdings = this.places.enter(caller, method);
+    if (this.callerLimits.isSet) call.allowance = this.callerLimits.admit(caller, host, method, () => decode(call));
   }
 
   /** Asks the policies before anything is looked at, so that the answer does not depend on what is there. */
@@ -389,14 +379,15 @@ const behindAbort = (error: unknown): unknown =>
   error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;
 
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
-function inputOf({ method, wire, audit, rights, admission, allowance, ended, drained }: OpenCall): unknown {
+function inputOf({ method, wire, audit, rights, admission, allowance, holdings, ended, drained }: OpenCall): unknown {
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
   return readable(wire as RequestStream, drained.signal, (message) => {
     // Each of many changes is refused and recorded by itself, by the handler.
     if (!hasManyChanges(method)) {
       audit?.note(message);
       rights.admit(message);
-    }
+      holdings?.take(rights);
+    } else if (!holdings?.isTaken) holdings?.take(rights.tried(message));
     const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
     return admission?.check()?.then(pace) ?? pace();
   });

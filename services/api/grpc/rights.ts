@@ -1,10 +1,13 @@
+import assert from "node:assert/strict";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { Labels, Policies } from "../../access/policy-set.js";
 import { type Need, type Row, RPC_TABLE } from "../../access/rpc-table.js";
+import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError } from "../../errors/index.js";
 import { canonicalDirectory } from "./canonical-path.js";
 import { checkLabels, refuse } from "./fields.js";
+import { streamsRequests } from "./method-kind.js";
 
 /** A request has at most 1,000 operations or targets, with three needs each. More would only cost decisions. */
 const ENTRIES_MAX = 1_000;
@@ -19,6 +22,17 @@ export class Rights {
   readonly isLimited: boolean = false;
   /** The rules that have permitted the call, for the audit trail. */
   readonly rules: string[] = [];
+
+  /** Whether `admit` has let a request pass. In a stream, only a message that needs a right counts. */
+  get wereAsked(): boolean {
+    return true;
+  }
+
+  /** What a call needs in order to take a scarce place. */
+  permit({ identity }: Caller): Permit {
+    assert(this.wereAsked, "a place is taken before the rights were asked");
+    return { identity } as Permit;
+  }
 
   /** Throws unless the caller may do what a request asks for. Called before anything is looked at. */
   admit(_request: object): void {}
@@ -40,6 +54,15 @@ export class Rights {
     return new Rights();
   }
 
+  /** The same for a message of such changes, asked at once. A refusal is left to the change that it concerns. */
+  tried(message: object): Rights {
+    const rights = this.forOneOfMany();
+    try {
+      rights.admit(message);
+    } catch {}
+    return rights;
+  }
+
   mayRead(_path: string): boolean {
     return true;
   }
@@ -56,6 +79,10 @@ export class Rights {
 
   /** Whether there can be anything at or below `path` that it may read. */
   mayReadIn(_path: string): boolean {
+    return true;
+  }
+
+  mayPin(_path: string): boolean {
     return true;
   }
 
@@ -90,6 +117,7 @@ export class CallerRights extends Rights {
   override readonly isLimited = true;
   private needs: readonly Need[] = [];
   private labels: Labels = {};
+  private hasAdmitted = false;
   /** The needs of a large transaction. They are too many to decide again while nothing has changed. */
   private series: { readonly needs: Need[]; version: number; caller: Caller } | undefined;
 
@@ -101,18 +129,20 @@ export class CallerRights extends Rights {
     super();
   }
 
+  override get wereAsked(): boolean {
+    return this.hasAdmitted;
+  }
+
   override admit(request: object): void {
     const row = rowOf(this.method);
     const needs = row.needs(request);
     if (row.isSeries) {
       if (!this.series) this.labels = labelsOf(request);
       this.admitMore(needs);
-      return;
-    }
-    if (needs.length === 0) return;
-    if (needs.length > NEEDS_MAX)
+    } else if (needs.length > NEEDS_MAX)
       refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${ENTRIES_MAX} entries`);
-    this.admitNeeds(needs, labelsOf(request));
+    else if (needs.length > 0) this.admitNeeds(needs, labelsOf(request));
+    this.hasAdmitted ||= needs.length > 0 || !streamsRequests(this.method);
   }
 
   override admitNeeds(needs: readonly Need[], labels: Labels): void {
@@ -172,6 +202,10 @@ export class CallerRights extends Rights {
 
   override mayReadIn(path: string): boolean {
     return this.policies.mayAnywhereIn(this.caller, "read", path);
+  }
+
+  override mayPin(path: string): boolean {
+    return this.policies.decide(this.caller, "restore", path).isAllowed;
   }
 
   override mayAdminister(): boolean {

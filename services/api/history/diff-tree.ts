@@ -8,12 +8,11 @@ import { readPoint } from "../grpc/point.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
 import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
 import { sentenceOf, toListed } from "./messages.js";
-import type { Scans } from "./scans.js";
 
 /** A message is sent once it has this much of the patch. One piece more has at most a megabyte. */
 const DATA_BYTES = 256 * 1024;
 
-export const diffTree = (dependencies: HistoryDependencies, scans: Scans): HistoryHandler<"diffTree"> =>
+export const diffTree = (dependencies: HistoryDependencies): HistoryHandler<"diffTree"> =>
   async function* (request, context) {
     const { volumeName, past } = dependencies;
     checkVolume(request.volume, volumeName);
@@ -22,7 +21,6 @@ export const diffTree = (dependencies: HistoryDependencies, scans: Scans): Histo
     const base = await readPoint(request.base, "base", path, context.rights, dependencies);
     const target = await readPoint(request.target, "target", path, context.rights, dependencies);
     if (!base && !target) refuse("base", "must be set, unless target is");
-    using _scan = scans.begin();
     const patch = request.patch ? new Patch(past, path, contextLines, context.signal) : undefined;
 
     const entries: DiffEntry[] = [];

@@ -3,17 +3,15 @@ import { type Row, TreeUsage } from "../../past/tree-usage.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
-import type { Scans } from "./scans.js";
 
 /** So many rows fit into a message, also with the longest paths. */
 const ROWS = 500;
 
-export const getUsage = ({ volumeName, past }: HistoryDependencies, scans: Scans): HistoryHandler<"getUsage"> =>
+export const getUsage = ({ volumeName, past }: HistoryDependencies): HistoryHandler<"getUsage"> =>
   async function* (request, context) {
     checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);
     if (request.depth < 0) refuse("depth", "must not be negative");
-    using _scan = scans.begin();
     const usage = new TreeUsage(past, { tree, depth: request.depth, hasFiles: request.all }, context);
     // A share shrinks when another path has the same bytes, and so tells of that path's content.
     const seesStore = context.rights.mayReadAll("");

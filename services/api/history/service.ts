@@ -7,19 +7,15 @@ import { listDeleted } from "./list-deleted.js";
 import { listOperations } from "./list-operations.js";
 import { listPast } from "./list-past.js";
 import { readPast } from "./read-past.js";
-import { Scans } from "./scans.js";
 import { statPast } from "./stat-past.js";
 
 /** The handlers of HistoryService: one file each, named after the RPC. */
-export function historyService(on: HistoryDependencies): Handlers<typeof HistoryService> {
-  const scans = new Scans();
-  return {
-    statPast: statPast(on),
-    listPast: listPast(on),
-    readPast: readPast(on),
-    listDeleted: listDeleted(on),
-    listOperations: listOperations(on),
-    diffTree: diffTree(on, scans),
-    getUsage: getUsage(on, scans),
-  };
-}
+export const historyService = (on: HistoryDependencies): Handlers<typeof HistoryService> => ({
+  statPast: statPast(on),
+  listPast: listPast(on),
+  readPast: readPast(on),
+  listDeleted: listDeleted(on),
+  listOperations: listOperations(on),
+  diffTree: diffTree(on),
+  getUsage: getUsage(on),
+});

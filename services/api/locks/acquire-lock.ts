@@ -13,7 +13,7 @@ const NAME_LENGTH_MAX = 128;
 
 export const acquireLock =
   ({ volumeName, limits, locks, gate }: LocksDependencies): LocksHandler<"acquireLock"> =>
-  async (request, { caller, signal, traceId, facts }) => {
+  async (request, { caller, rights, signal, traceId, facts }) => {
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);
     const ttlMs = fromTtl(request.ttl, limits);
@@ -30,12 +30,15 @@ export const acquireLock =
     const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
     const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
-      locks.acquire({
-        ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
-        requestSha256: createHash("sha256").update(essence).digest("hex"),
-        identity: caller.identity,
-        party: session === "" ? "" : ownedId(caller.identity, session),
-      }),
+      locks.acquire(
+        {
+          ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
+          requestSha256: createHash("sha256").update(essence).digest("hex"),
+          identity: caller.identity,
+          party: session === "" ? "" : ownedId(caller.identity, session),
+        },
+        rights.permit(caller),
+      ),
     );
     return create(AcquireLockResponseSchema, {
       lock: toHeldLock(volumeName, lock),

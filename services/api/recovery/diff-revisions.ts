@@ -33,7 +33,7 @@ interface Side {
 export function diffRevisions(dependencies: RecoveryDependencies): RecoveryHandler<"diffRevisions"> {
   const { mutations, revisions } = dependencies;
   const diffs = new Diffs();
-  return async (request, { caller, signal }) => {
+  return async (request, { caller, rights, signal }) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);
     const baseWanted = checkPosition(request.baseRevision, "base_revision");
@@ -63,7 +63,7 @@ export function diffRevisions(dependencies: RecoveryDependencies): RecoveryHandl
     const { binary, diff, truncated, note } = await diffs.compare(
       baseBytes + targetBytes,
       read,
-      caller.identity,
+      rights.permit(caller),
       signal,
     );
     return { ...sides, binary, diff, truncated, note };

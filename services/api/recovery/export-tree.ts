@@ -1,7 +1,6 @@
 import type { Point } from "#gen/common_pb.js";
 import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
-import { OverloadedError, SnapshotNotFoundError } from "../../errors/index.js";
-import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
+import { SnapshotNotFoundError } from "../../errors/index.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
@@ -10,15 +9,12 @@ import { checkGlobs } from "./start-restore.js";
 
 export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<"exportTree"> {
   const { mutations, exports, reading, history, incarnation } = dependencies;
-  let underWay = 0;
   return async function* (request, { signal, rights }) {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalDirectory(request.path);
     const include = await checkGlobs(request.include, "include");
     const exclude = await checkGlobs(request.exclude, "exclude");
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
-    if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "exports under way", limit: ARCHIVES_MAX });
-    underWay += 1;
     const hold = incarnation.nextOperation();
     try {
       // A full volume takes no hold, and must still be exported. A revision that is then removed fails the export.
@@ -29,7 +25,6 @@ export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<
       const { allowIncomplete } = request;
       yield* reading.archive(path, await exports.open({ path, point, include, exclude, allowIncomplete }, signal));
     } finally {
-      underWay -= 1;
       if (point) await history.release(hold).catch(() => undefined);
     }
   };

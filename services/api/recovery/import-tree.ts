@@ -2,9 +2,8 @@ import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
-import { ChecksumMismatchError, LimitExceededError, OverloadedError } from "../../errors/index.js";
+import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
 import type { CallContext } from "../grpc/call.js";
-import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
 import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
@@ -12,17 +11,9 @@ import { toRestore } from "./messages.js";
 import { readLockId, readOverwrite } from "./start-restore.js";
 
 export function importTree(dependencies: RecoveryDependencies): RecoveryHandler<"importTree"> {
-  let underWay = 0;
   return async (requests, context) => {
     const stream = new ImportStream(requests[Symbol.asyncIterator](), dependencies.limits.uploadIdleMs);
-    const header = await stream.header();
-    if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "archives being received", limit: ARCHIVES_MAX });
-    underWay += 1;
-    try {
-      return await start(dependencies, header, stream, context);
-    } finally {
-      underWay -= 1;
-    }
+    return await start(dependencies, await stream.header(), stream, context);
   };
 }
 

@@ -24,10 +24,11 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
     const wish = await readWish(request, context.caller.identity);
     const underLock = readLockId(request.lockId, "lock_id");
     mutations.enter();
-    const earlier = await history.snapshotting.earlier(wish);
+    const permit = context.rights.permit(context.caller);
+    const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) return yield { snapshot: toSnapshot(earlier, context.rights), replayed: true };
     if (underLock) await dependencies.locks.assertLasts(underLock, wish.path, wish.identity);
-    const run = new SnapshotRun(dependencies, wish);
+    const run = new SnapshotRun(dependencies, wish, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();
     const signal = AbortSignal.any([context.signal, stop.signal]);

@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
+import type { Permit } from "../../access/shares.js";
 import type { LeftOutEntry } from "../../capture/engine/difference.js";
 import type { CaptureProgress, CaptureRequest } from "../../capture/engine/outcome.js";
 import { problemOf } from "../../capture/problems.js";
@@ -22,6 +23,7 @@ export class SnapshotRun {
   constructor(
     private readonly dependencies: SnapshotDependencies,
     private readonly wish: SnapshotWish,
+    private readonly permit: Permit,
   ) {}
 
   async run(call: Pick<CaptureRequest, "signal" | "traceId" | "underLock">): Promise<Snapshot> {
@@ -40,7 +42,7 @@ export class SnapshotRun {
     else throw new PathNotFoundError({ path });
     progress.captured = true;
     const left = { uncaptured: uncaptured.paths, leftOut: this.leftOutCount };
-    return await history.snapshotting.create(wish, left, { signal: call.signal });
+    return await history.snapshotting.create(wish, this.permit, left, { signal: call.signal });
   }
 
   private count({ seen, added, changed, deleted, bytes }: CaptureProgress): void {

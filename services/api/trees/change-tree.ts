@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
-import type { ChangeTreeRequest, TreeHeader } from "#gen/tree_service_pb.js";
+import type { ChangeTreeRequest, TreeHeader, TreeOperation } from "#gen/tree_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
@@ -46,8 +46,12 @@ class TreeCall {
     const options = this.checkHeader(first.value);
     if (first.value.keepFormat && !(await large.isReady()))
       throw new NotImplementedError({ what: "large transactions on a volume of format 1 or 2" });
-    using load = large.loads.begin();
-    const operations = await this.list(Number(first.value.operationCount), load);
+    const count = Number(first.value.operationCount);
+    // The header names no path, so only the first operations show whether the caller has any right.
+    const some = await this.nextOperations(0, count);
+    const permit = this.context.rights.permit(this.context.caller);
+    using load = large.loads.begin(permit);
+    const operations = await this.list(some, count, load);
     this.reporter.progress = { stage: "validate", doneCount: 0, pathCount: 0 };
     const asked = ["TREE", operations.digest()];
     const submit = (read?: LargeChange["read"]) =>
@@ -81,6 +85,7 @@ class TreeCall {
     };
     return await mutations.uploads.resume(
       { volume: mutations.volumeName, path, uploadId },
+      permit,
       this.signal,
       work,
       Infinity,
@@ -99,13 +104,19 @@ class TreeCall {
     return options;
   }
 
-  private async list(count: number, load: Load): Promise<TreeOperations> {
+  private async nextOperations(received: number, count: number): Promise<TreeOperation[]> {
+    const part = await this.next();
+    const more = part?.case === "operations" ? part.value.operations : [];
+    if (more.length === 0 || received + more.length > count)
+      refuse("operations", `must follow the header, as many as its operation_count of ${count}`);
+    return more;
+  }
+
+  private async list(first: TreeOperation[], count: number, load: Load): Promise<TreeOperations> {
     const operations = new TreeOperations(this.dependencies, load);
     while (operations.count < count) {
-      const part = await this.next();
-      const more = part?.case === "operations" ? part.value.operations : [];
-      if (more.length === 0 || operations.count + more.length > count)
-        refuse("operations", `must follow the header, as many as its operation_count of ${count}`);
+      // The first ones are taken out, or they would stay in memory until the end of the call.
+      const more = first.length > 0 ? first.splice(0) : await this.nextOperations(operations.count, count);
       await forEachInSlices(more, (operation) => operations.add(operation));
     }
     const { intents, wholes } = operations;

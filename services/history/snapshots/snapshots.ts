@@ -1,4 +1,5 @@
-import { LimitExceededError, SnapshotExistsError } from "../../errors/index.js";
+import { type Permit, Shares } from "../../access/shares.js";
+import { SnapshotExistsError } from "../../errors/index.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { beatMs } from "../../storage/journal/members.js";
 import type { Barrier } from "../coordination/barrier.js";
@@ -7,9 +8,8 @@ import { withoutExpired, withoutSnapshots } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { type InstantSteps, Instants } from "./instants.js";
 
-/** Every swap of the manifest writes all snapshots. */
-const SNAPSHOTS_MAX = 1_000;
-const BYTES_MAX = 512 * 1024;
+const COUNT = new Shares("snapshots", {});
+const BYTES = new Shares("snapshotBytes", {});
 
 /** What a caller asks for. */
 export type SnapshotWish = Pick<Snapshot, "name" | "path" | "exclude" | "identity" | "requestId" | "hasCapture"> & {
@@ -35,18 +35,19 @@ export class Snapshots {
   }
 
   /** The snapshot that an earlier call has made for `wish`, which is durable. Throws if no new one can be made. */
-  async earlier(wish: SnapshotWish): Promise<Snapshot | undefined> {
+  async earlier(wish: SnapshotWish, permit: Permit): Promise<Snapshot | undefined> {
     const { archive, time } = this.dependencies;
     const manifest = withoutExpired((await archive.manifests.current()).manifest, time.nowMs);
     const found = earlierIn(manifest, wish);
     if (found) await archive.manifests.durable();
-    else assertRoom([...(manifest.snapshots ?? []), wish]);
+    else checkRoom(manifest, wish, permit);
     return found;
   }
 
   /** Names the state of an instant during this call. `left` is what the capture before it has left out. */
   async create(
     wish: SnapshotWish,
+    permit: Permit,
     left: Pick<Snapshot, "uncaptured" | "leftOut">,
     { signal }: Pick<InstantSteps, "signal"> = {},
   ): Promise<Snapshot> {
@@ -63,9 +64,8 @@ export class Snapshots {
       const timeMs = Math.max(Date.now(), volumeMs);
       const expireMs = lifetimeMs && timeMs + lifetimeMs;
       made = { ...asked, ...left, id, generation: manifest.generation, timeMs, expireMs };
-      const snapshots = [...(manifest.snapshots ?? []), made];
-      assertRoom(snapshots);
-      return { ...manifest, snapshots };
+      checkRoom(manifest, made, permit);
+      return { ...manifest, snapshots: [...(manifest.snapshots ?? []), made] };
     };
     await this.instants.take({ compact: () => this.upkeep.compact(signal), use, signal });
     return made as Snapshot;
@@ -91,12 +91,10 @@ function earlierIn({ snapshots = [] }: Manifest, wish: SnapshotWish): Snapshot |
   return found;
 }
 
-function assertRoom(snapshots: readonly object[]): void {
-  if (snapshots.length > SNAPSHOTS_MAX)
-    throw new LimitExceededError({ field: "name", limit: `${SNAPSHOTS_MAX} snapshots on one volume` });
-  if (Buffer.byteLength(JSON.stringify(snapshots)) > BYTES_MAX)
-    throw new LimitExceededError({
-      field: "name",
-      limit: `${BYTES_MAX / 1024} KiB for the names, paths and globs of all snapshots on one volume`,
-    });
+/** Each snapshot names its maker, so every replica counts the same shares. */
+function checkRoom({ snapshots = [] }: Manifest, added: object, permit: Permit): void {
+  const own = snapshots.filter(({ identity }) => identity === permit.identity);
+  const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(value));
+  COUNT.admit(permit, { total: snapshots.length, own: own.length });
+  BYTES.admit(permit, { total: bytesOf(snapshots), own: own.length && bytesOf(own) }, bytesOf(added) + 1);
 }

@@ -1,14 +1,9 @@
 import { ulid } from "ulid";
-import {
-  CallerLimitError,
-  LockEndedError,
-  LockSupersededError,
-  OverloadedError,
-  RequestIdReusedError,
-} from "../../errors/index.js";
+import { type Permit, Shares } from "../../access/shares.js";
+import { CallerLimitError, LockEndedError, LockSupersededError, RequestIdReusedError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isSameRequest } from "../../model/owned-id.js";
-import { shareOf, Tally } from "../../model/tally.js";
+import { Tally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { type LockRow, textOf, tuplesOf } from "../leases/server.js";
@@ -55,6 +50,7 @@ export interface HeldLock {
 export class ClientLocks {
   /** The requests of each identity that wait at this replica. */
   private readonly waiting = new Tally();
+  private readonly shares: Shares<"locks">;
 
   constructor(
     private readonly leases: Leases,
@@ -67,19 +63,20 @@ export class ClientLocks {
       /** How long the result of BreakLock is kept for a repeated call. */
       readonly requestIdKeepMs: number;
     },
-  ) {}
+  ) {
+    this.shares = new Shares("locks", limits);
+  }
 
   private get quorum() {
     return this.leases.quorum;
   }
 
   /** Waits for all targets. Throws like `Leases.acquire`, and LIMIT_EXCEEDED when there are too many locks. */
-  async acquire(wanted: ClientLockRequest): Promise<{ lock: HeldLock; waitedMs: number }> {
+  async acquire(wanted: ClientLockRequest, permit: Permit): Promise<{ lock: HeldLock; waitedMs: number }> {
     const earlier = await this.earlier(wanted);
     if (earlier) return { lock: earlier, waitedMs: 0 };
     using _waiting = this.waiting.add(wanted.identity);
-    await this.checkShare(wanted.identity, this.waiting.of(wanted.identity));
-    await this.makeRoom();
+    await this.checkRoom(permit, this.waiting.of(wanted.identity) - 1);
     const hold = await this.leases.acquire({
       targets: wanted.targets,
       path: pathOf(wanted.targets),
@@ -238,26 +235,23 @@ export class ClientLocks {
     if (!(await this.records.isThere(id))) throw new LockSupersededError({ lockId: id, path });
   }
 
-  /** Throws when `identity` would have too many locks if its `waiting` requests were granted. */
-  private async checkShare(identity: string, waiting: number): Promise<void> {
-    const { locksMax, callerLocksMax } = this.limits;
-    const none = Number.POSITIVE_INFINITY;
-    const limit = Math.min(callerLocksMax || none, identity ? shareOf(locksMax) : none);
-    if (limit === none) return;
-    const own = (await this.records.all()).filter((record) => record.identity === identity);
-    if (own.length + waiting <= limit) return;
-    // The file of an expired lock stays for a while, and must not count.
-    const held = new Set((await everyone(this.quorum)).map(({ entry }) => entry.id));
-    if (own.filter(({ entry }) => held.has(entry.id)).length + waiting <= limit) return;
-    const setting = limit === callerLocksMax ? "callerLocksMax" : "locksMax";
-    throw new CallerLimitError({ what: "locks", limit, setting }, 1_000);
-  }
-
-  private async makeRoom(): Promise<void> {
-    const { locksMax } = this.limits;
-    if ((await this.records.all()).length < locksMax) return;
-    await this.clean();
-    if ((await this.records.all()).length >= locksMax) throw new OverloadedError({ what: "locks", limit: locksMax });
+  /** Throws unless one more lock fits, beside those that the caller's `waiting` requests may get. */
+  private async checkRoom(permit: Permit, waiting: number): Promise<void> {
+    const { shares, records } = this;
+    const { identity } = permit;
+    const limit = this.limits.callerLocksMax || Number.POSITIVE_INFINITY;
+    let all = await records.all();
+    let own = all.filter((record) => record.identity === identity);
+    if (own.length + waiting >= (identity ? Math.min(limit, shares.share) : limit)) {
+      // The file of an expired lock stays for a while, and must not count.
+      const held = new Set((await everyone(this.quorum)).map(({ entry }) => entry.id));
+      own = own.filter(({ entry }) => held.has(entry.id));
+    }
+    if (own.length + waiting >= limit)
+      throw new CallerLimitError({ what: "locks", limit, setting: "callerLocksMax" }, 1_000);
+    shares.checkShare(identity, own.length + waiting);
+    if (all.length >= shares.limit) all = await this.clean().then(() => records.all());
+    shares.admit(permit, { total: all.length, own: own.length + waiting });
   }
 
   /**

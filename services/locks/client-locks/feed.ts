@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { OverloadedError } from "../../errors/index.js";
 import type { Leases } from "../leases/leases.js";
 import type { LockRow } from "../leases/server.js";
 import type { LockEvent } from "./event.js";
@@ -9,7 +8,6 @@ import type { LockRecords } from "./records.js";
 import { Tracker } from "./tracker.js";
 
 export interface LockFeedLimits {
-  readonly lockWatchesMax: number;
   readonly lockEventsMax: number;
   readonly watchPollMs: number;
   readonly watchHeartbeatMs: number;
@@ -53,9 +51,7 @@ export class LockFeed {
     signal: AbortSignal,
     isWanted: (line: LockRow) => boolean,
   ): AsyncGenerator<ToldEvent> {
-    const { lockWatchesMax, lockEventsMax, watchHeartbeatMs } = this.limits;
-    if (this.watchers.size >= lockWatchesMax)
-      throw new OverloadedError({ what: "watches of locks", limit: lockWatchesMax });
+    const { lockEventsMax, watchHeartbeatMs } = this.limits;
     const nonce = randomBytes(9).toString("base64url");
     const queue = new Queue(lockEventsMax, () => this.tracker.held(), isWanted);
     this.watchers.add(queue);

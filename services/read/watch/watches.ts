@@ -1,4 +1,4 @@
-import { DrainingError, IndexUnavailableError, OverloadedError } from "../../errors/index.js";
+import { DrainingError, IndexUnavailableError } from "../../errors/index.js";
 import type { ChangesReader, FeedPosition } from "../../index/redis/changes.js";
 import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
@@ -6,16 +6,14 @@ import type { WatchScope } from "./scope.js";
 import { type WatchEvent, Watcher } from "./watcher.js";
 
 export interface WatchLimits {
-  readonly watchersMax: number;
   readonly watchBufferMax: number;
   readonly watchHeartbeatMs: number;
   /** How long Redis may take until a watch sends its first event. */
   readonly indexTimeoutMs: number;
 }
 
-/** Runs the WatchFiles calls of this replica, up to their limit. */
+/** Runs the WatchFiles calls of this replica. */
 export class Watches {
-  private underWay = 0;
   private readonly leaving = new AbortController();
 
   constructor(
@@ -30,10 +28,8 @@ export class Watches {
 
   /** Yields the changes in `scope` after `from`, or new ones only, until `signal` is aborted. */
   async *watch(scope: WatchScope, from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
-    const { watchersMax, indexTimeoutMs } = this.limits;
+    const { indexTimeoutMs } = this.limits;
     if (this.leaving.signal.aborted) throw new DrainingError();
-    if (this.underWay >= watchersMax) throw new OverloadedError({ what: "watches of files", limit: watchersMax });
-    this.underWay += 1;
     const ended = new AbortController();
     const end = (): void => ended.abort(this.leaving.signal.aborted ? new DrainingError() : signal.reason);
     for (const each of [signal, this.leaving.signal]) each.addEventListener("abort", end, { once: true });
@@ -51,7 +47,6 @@ export class Watches {
     } finally {
       clearTimeout(slow);
       for (const each of [signal, this.leaving.signal]) each.removeEventListener("abort", end);
-      this.underWay -= 1;
       // Ends waits of the watcher that are still pending.
       ended.abort(signal.reason);
     }

@@ -1,4 +1,5 @@
-import { OverloadedError, RequestIdReusedError, SafeOperationError } from "../../errors/index.js";
+import { OWN_WORK, permitOf, Shares } from "../../access/shares.js";
+import { RequestIdReusedError, SafeOperationError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import type { Operation } from "../../model/operation-request.js";
 import type { Receipt, StageName, StageTiming } from "../../model/receipt.js";
@@ -63,15 +64,16 @@ export interface Finished {
 /** Runs operations through the stages, a bounded number at a time. */
 export class Pipeline {
   private operations = 0;
-  private paths = 0;
+  private readonly paths: Shares<"operations">;
   private endedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly stages: Stages,
     private readonly observer: Observer,
-    /** How many paths the running operations may have together. This bounds memory and open files (I14). */
-    private readonly operationsMax: number,
-  ) {}
+    operationsMax: number,
+  ) {
+    this.paths = new Shares("operations", { operationsMax });
+  }
 
   get size(): number {
     return this.operations;
@@ -84,18 +86,16 @@ export class Pipeline {
 
   async run(operation: Operation): Promise<Finished> {
     // A large operation counts as half of the limit at most. So others can run beside it, and it can start beside them.
-    const paths = Math.min(operation.intents.length + operation.checks.length, Math.ceil(this.operationsMax / 2));
-    if (this.paths > 0 && this.paths + paths > this.operationsMax)
-      throw new OverloadedError({ what: "operations under way", limit: this.operationsMax });
+    const paths = Math.min(operation.intents.length + operation.checks.length, this.paths.share);
+    // All restores together keep to a quarter of the limit, so they leave their callers' shares alone.
+    using _place = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
     this.operations += 1;
-    this.paths += paths;
     const observed = new Observed(operation, this.stages, this.observer);
     try {
       const receipt = await run(operation, observed).catch((error: unknown) => earlier(operation, error));
       return { receipt, timings: observed.timings };
     } finally {
       this.operations -= 1;
-      this.paths -= paths;
       this.endedMs = performance.now();
     }
   }

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { OverloadedError } from "../../errors/index.js";
+import { type Permit, Shares } from "../../access/shares.js";
 import type { OperationId } from "../../model/operation.js";
 import { uploadName } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/repeats.js";
@@ -29,18 +29,36 @@ export interface TrustedUpload {
  * that stream cannot commit.
  */
 export class KeptFiles {
+  private readonly shares: Shares<"uploads">;
+  /** Who began the uploads that this replica has seen, by their keys. The files do not tell. */
+  private readonly owners = new Map<string, string>();
+
   constructor(
     private readonly volume: Volume,
-    private readonly keptMax: number,
-  ) {}
+    uploadsKeptMax: number,
+  ) {
+    this.shares = new Shares("uploads", { uploadsKeptMax });
+  }
 
   /** Returns a name higher than all others of `key`. Throws when a new upload would exceed the limit. */
-  async next(key: string, operation: OperationId): Promise<KeptName> {
+  async next(key: string, operation: OperationId, permit: Permit): Promise<KeptName> {
     const all = await this.all();
     const own = all.filter((name) => name.key === key);
-    if (own.length === 0 && all.length >= this.keptMax)
-      throw new OverloadedError({ what: "unfinished uploads", limit: this.keptMax });
+    if (own.length === 0) this.shares.admit(permit, { total: all.length, own: this.partOf(permit.identity, all) });
+    this.owners.set(key, permit.identity);
     return { key, generation: Math.max(0, ...own.map(({ generation }) => generation)) + 1, operation };
+  }
+
+  /** How many of `all` are by `identity`. Those that only other replicas have seen are divided like the known ones. */
+  private partOf(identity: string, all: readonly KeptName[]): number {
+    const { owners } = this;
+    if (owners.size > 2 * this.shares.limit) {
+      const kept = new Set(all.map(({ key }) => key));
+      for (const key of owners.keys()) if (!kept.has(key)) owners.delete(key);
+    }
+    if (identity === "") return all.length;
+    const known = all.flatMap(({ key }) => owners.get(key) ?? []);
+    return Math.round((all.length * known.filter((owner) => owner === identity).length) / (known.length || 1));
   }
 
   create(name: KeptName): Promise<Handle> {

@@ -1,4 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
+import type { Permit } from "../../access/shares.js";
 import { SafeOperationError, UploadDiffersError, UploadOffsetError, UploadTakenOverError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
 import { readHandle } from "../../storage/objects/store.js";
@@ -12,6 +13,7 @@ import { checkUploadBytes, type Received, type UploadLimits } from "./upload.js"
 export interface KeptUploadFacts {
   readonly key: string;
   readonly operation: OperationId;
+  readonly permit: Permit;
   /** Only for error messages, like `uploadId`. */
   readonly path: string;
   readonly uploadId: string;
@@ -91,7 +93,7 @@ export class KeptUpload implements AsyncDisposable {
 
   /** Makes a new file, fills it, then removes the older ones. In this order, so that the bytes always have a name. */
   private async claim(fill: (handle: Handle) => Promise<void>): Promise<void> {
-    const name = await this.files.next(this.facts.key, this.facts.operation);
+    const name = await this.files.next(this.facts.key, this.facts.operation, this.facts.permit);
     const handle = await this.files.create(name);
     this.file = { name, handle };
     try {

@@ -1,3 +1,4 @@
+import type { Permit } from "../../access/shares.js";
 import { DrainingError } from "../../errors/index.js";
 import { givenId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
@@ -54,13 +55,14 @@ export class Uploads {
   /** Takes over the upload, runs `work` with it, and keeps the bytes unless `work` drops them. */
   async resume<T>(
     identity: UploadIdentity,
+    permit: Permit,
     signal: AbortSignal,
     work: (upload: KeptUpload) => Promise<T>,
     uploadBytesMax = this.limits.uploadBytesMax,
   ): Promise<T> {
     const { volume, path, uploadId } = identity;
     const key = keptKey(volume, path, uploadId);
-    const facts = { key, operation: this.incarnation.nextOperation(), path, uploadId: givenId(uploadId) };
+    const facts = { key, permit, operation: this.incarnation.nextOperation(), path, uploadId: givenId(uploadId) };
     this.underWay += 1;
     try {
       await using upload = new KeptUpload(this.files, facts, { ...this.limits, uploadBytesMax });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
+import { OWN_WORK } from "../../../services/access/shares.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { batonAt } from "../../support/batons.js";
@@ -20,7 +21,7 @@ const NO_KEPT_LEASES = { leaseKeepMs: 0, volumeLeaseMs: 0 };
 async function tokenOf({ clientLocks }: Core, file: string): Promise<number> {
   const asked = { ttlMs: 1, waitMs: 10_000, priority: 0, requestId: "", identity: "", requestSha256: "", name: "" };
   const rest = { party: "", labels: {}, traceId: "", signal: new AbortController().signal };
-  const { lock } = await clientLocks.acquire({ targets: [pathTarget(file as FilePath)], ...asked, ...rest });
+  const { lock } = await clientLocks.acquire({ targets: [pathTarget(file as FilePath)], ...asked, ...rest }, OWN_WORK);
   return lock.record.tokens[0] ?? 0;
 }
 

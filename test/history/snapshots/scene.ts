@@ -1,5 +1,7 @@
 /** What the tests of snapshots do and look at. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { OWN_WORK } from "../../../services/access/shares.js";
 import type { SnapshotWish } from "../../../services/history/snapshots/snapshots.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
@@ -10,7 +12,7 @@ import { read } from "../kept.js";
 export function snap({ history }: Engine, name: string, more: Partial<SnapshotWish> = {}, signal?: AbortSignal) {
   const wish = { name, path: "" as const, exclude: [], identity: "", requestId: name, hasCapture: true };
   const left = { uncaptured: [], leftOut: 0 };
-  return history.snapshotting.create({ ...wish, lifetimeMs: undefined, ...more }, left, { signal });
+  return history.snapshotting.create({ ...wish, lifetimeMs: undefined, ...more }, OWN_WORK, left, { signal });
 }
 
 /** The content of a file in a snapshot; undefined if it has none. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
+import { OWN_WORK } from "../../../services/access/shares.js";
 import { ClientLocks } from "../../../services/locks/client-locks/client-locks.js";
 import { LockRecords } from "../../../services/locks/client-locks/records.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
@@ -114,9 +115,9 @@ test("a fencing token is durable before any caller gets it", async () => {
 
 test("a lock whose place is taken loses its file durably before the token rises, and the new file comes last", async () => {
   const { calls, locks } = await parts();
-  const { lock: old } = await locks.acquire(wanted("a", 50));
+  const { lock: old } = await locks.acquire(wanted("a", 50), OWN_WORK);
   calls.length = 0;
-  const { lock } = await locks.acquire(wanted("a"));
+  const { lock } = await locks.acquire(wanted("a"), OWN_WORK);
   assert.ok(lock.record.tokens[0]! > old.record.tokens[0]!);
   const place = (what: string) => {
     const at = calls.findIndex((call) => call.startsWith(what));
@@ -140,10 +141,10 @@ test("a lock whose place is taken loses its file durably before the token rises,
 
 test("more locks than the limit are refused, and expired ones make room", async () => {
   const { locks } = await parts();
-  for (let at = 0; at < 10; at++) await locks.acquire(wanted(`full/${at}`, at === 9 ? 2_000 : 60_000));
-  await assert.rejects(locks.acquire(wanted("full/x")), { reason: "LIMIT_EXCEEDED" });
+  for (let at = 0; at < 10; at++) await locks.acquire(wanted(`full/${at}`, at === 9 ? 2_000 : 60_000), OWN_WORK);
+  await assert.rejects(locks.acquire(wanted("full/x"), OWN_WORK), { reason: "LIMIT_EXCEEDED" });
   for (let look = 0; ; look++) {
-    const granted = await locks.acquire(wanted("full/x")).catch(() => undefined);
+    const granted = await locks.acquire(wanted("full/x"), OWN_WORK).catch(() => undefined);
     if (granted) break;
     assert.ok(look < 500, "the one that expired makes no room");
     await new Promise((resolve) => setTimeout(resolve, 10));

@@ -19,7 +19,7 @@ async function begin(t: TestContext, options: CoreOptions = {}): Promise<{ world
 }
 
 async function read(core: Core, range: { offset: number; limit: number } = RANGE): Promise<DownloadMessage["part"][]> {
-  const reading = new Reading("volume", core.files, core.revisions, core.store, 10);
+  const reading = new Reading("volume", core.files, core.revisions, core.store);
   const parts: DownloadMessage["part"][] = [];
   for await (const { part } of await reading.live({ ...RANGE, ...range })) parts.push(part);
   return parts;

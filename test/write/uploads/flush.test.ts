@@ -4,6 +4,7 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { OWN_WORK } from "../../../services/access/shares.js";
 import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
@@ -48,7 +49,7 @@ async function start(t: TestContext) {
     },
   });
   const operation = operationId("01JZZZZZZZZZZZZZZZZZZZZZZA" as never, 1);
-  const facts = { key: keptKey("main", "a.bin", "mine"), operation, path: "a.bin", uploadId: "mine" };
+  const facts = { permit: OWN_WORK, key: keptKey("main", "a.bin", "mine"), operation, path: "a.bin", uploadId: "mine" };
   const files = new KeptFiles(volume, 100);
   const upload = new KeptUpload(files, facts, LIMITS);
   const directory = path.join(root, ".safefile/uploads");

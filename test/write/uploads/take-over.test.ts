@@ -3,6 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
+import { OWN_WORK } from "../../../services/access/shares.js";
 import { SafeOperationError } from "../../../services/errors/index.js";
 import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
@@ -40,7 +41,7 @@ function seenBy(real: Volume, before: (call: string) => Promise<void>): Volume {
 function stream(volume: Volume, incarnation = INCARNATIONS[0]!): KeptUpload {
   sequence += 1;
   const operation = operationId(incarnation as never, sequence);
-  const facts = { key: KEY, operation, path: "a.bin", uploadId: "mine" };
+  const facts = { permit: OWN_WORK, key: KEY, operation, path: "a.bin", uploadId: "mine" };
   return new KeptUpload(new KeptFiles(volume, 100), facts, LIMITS);
 }
 
