@@ -193,6 +193,12 @@ bench-starts: build ## processor time of `safefile stat` and of a replica's star
 bench-past: build ## processor time and memory of reads of the past, in a captured tree of FILES (20000) files
 	@$(redis) && exec node dist/bench/past.js
 
+# ONLY='2: .*purge' runs the pairs with such titles, and records nothing. FILES (100) is the size of each tree.
+# ORDERS=both also runs each pair with the replicas swapped.
+.PHONY: bench-pairs
+bench-pairs: build ## every pair of long calls, at one replica and at two; fails if one waits too long for the other
+	@$(redis) && exec node dist/bench/pairs/main.js
+
 bench-quick: build ## `make bench` in two minutes, printed only
 	@$(redis) && exec node dist/bench/main.js quick
 
