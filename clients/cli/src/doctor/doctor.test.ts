@@ -15,6 +15,7 @@ import { inodes, largeFiles } from "./inode.js";
 import { mountCheck } from "./mount.js";
 import { caseSensitive, createExclusive, linkExclusive, modeBits, unicodeNames } from "./names.js";
 import { kernelCheck, procFd } from "./platform.js";
+import { kindOf } from "./reader.js";
 import { replicaWrites } from "./rehearsal.js";
 import { openReader, renameAtomic, renameSource } from "./rename.js";
 import { type Disk, Scratch } from "./scratch.js";
@@ -60,6 +61,16 @@ test("a path that is a file or does not exist is refused", async (t) => {
   await assert.rejects(doctor(path.join(dir, "absent"), sink(false).output), { code: "ENOENT" });
 });
 
+test("only a file that the server has dropped excuses a failed read", () => {
+  const kind = (code: string, errno: number, syscall: string) =>
+    kindOf({ name: "", message: "", code, errno, syscall });
+  assert.equal(kind("Unknown system error -116", -116, "read"), "dropped");
+  assert.equal(kind("ENOENT", -2, "fstat"), "dropped");
+  assert.equal(kind("ENOENT", -2, "open"), "missing");
+  assert.equal(kind("EIO", -5, "read"), "failed");
+  assert.equal(kind("EACCES", -13, "open"), "failed");
+});
+
 const lowerCase = (file: unknown) => String(file).replace(/[^/]+$/, (name) => name.toLowerCase());
 const nfd = (file: unknown) => String(file).replace(/[^/]+$/, (name) => name.normalize("NFD"));
 
@@ -100,6 +111,18 @@ const PLANTED: readonly (readonly [string, Check, "warn" | "fail", Partial<Recor
       async rename(source: string, target: string) {
         await real.rm(target, { force: true });
         await real.rename(source, target);
+      },
+    },
+  ],
+  [
+    "a replaced file cannot be read",
+    renameAtomic,
+    "fail",
+    {
+      // The name always leads somewhere, and a read of a directory fails after the open.
+      async rename(source: string, target: string) {
+        await real.symlink(".", `${source}.link`);
+        await real.rename(`${source}.link`, target);
       },
     },
   ],

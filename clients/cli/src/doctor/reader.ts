@@ -1,13 +1,17 @@
 /** A thread that reads one file again and again while the file is replaced, and counts what it saw. */
 import { readFileSync } from "node:fs";
+import { constants } from "node:os";
 import { isMainThread, parentPort, workerData } from "node:worker_threads";
 
 export interface ReaderReport {
   readonly reads: number;
   /** Reads that found no file. */
   readonly missing: number;
-  /** Reads that found a file, and then failed: a file server drops a replaced file that is still open. */
+  /** Reads of a file that the file server dropped when it was replaced. */
+  readonly dropped: number;
+  /** Reads that failed for any other reason, and what the first of them said. */
   readonly failed: number;
+  readonly firstError: string;
   /** Reads that returned neither the whole old content nor the whole new one. */
   readonly torn: number;
   /** Reads that returned other content than the read before. */
@@ -21,10 +25,16 @@ export interface ReaderTask {
   readonly stop: SharedArrayBuffer;
 }
 
+/** What a failed read counts as. Node has no code for ESTALE, only its number. */
+export function kindOf({ errno, code, syscall }: NodeJS.ErrnoException): "missing" | "dropped" | "failed" {
+  if (code === "ENOENT") return syscall === "open" ? "missing" : "dropped";
+  return errno === -constants.errno.ESTALE ? "dropped" : "failed";
+}
+
 if (!isMainThread && parentPort !== null) {
   const { file, sizeBytes, stop } = workerData as ReaderTask;
   const stopped = new Int32Array(stop);
-  const report = { reads: 0, missing: 0, failed: 0, torn: 0, changes: 0 };
+  const report = { reads: 0, missing: 0, dropped: 0, failed: 0, firstError: "", torn: 0, changes: 0 };
   let before = -1;
   parentPort.postMessage("reading");
   while (Atomics.load(stopped, 0) === 0) {
@@ -36,8 +46,9 @@ if (!isMainThread && parentPort !== null) {
       if (first !== before) report.changes++;
       before = first;
     } catch (error) {
-      const { code, syscall } = error as NodeJS.ErrnoException;
-      report[code === "ENOENT" && syscall === "open" ? "missing" : "failed"]++;
+      const kind = kindOf(error as Error);
+      report[kind]++;
+      if (kind === "failed") report.firstError ||= (error as Error).message;
     }
   }
   parentPort.postMessage(report);

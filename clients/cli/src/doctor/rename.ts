@@ -30,8 +30,14 @@ export const renameAtomic: Check = {
       await reader.stop();
       throw error;
     }
-    const { reads, missing, failed, torn, changes } = await reader.stop();
+    const { reads, missing, dropped, failed, firstError, torn, changes } = await reader.stop();
     const seen = `${REPLACEMENTS} replacements, ${reads} reads meanwhile: ${torn} torn, ${missing} missing`;
+    if (failed > 0) {
+      return fail(
+        `${seen}, ${failed} failed, the first with ${firstError}`,
+        "Readers would get errors while a file is replaced (I2). Check the disk and the mount, then run this again.",
+      );
+    }
     // The client hides a file that is open on its mount before it replaces it. A replica closes its own readers first.
     if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
       return warn(
@@ -42,9 +48,9 @@ export const renameAtomic: Check = {
     if (torn + missing > 0) {
       return fail(seen, "Readers would see files half written or gone (I2): this cannot be a volume.");
     }
-    if (failed > 0) {
+    if (dropped > 0) {
       return warn(
-        `${seen}, ${failed} failed`,
+        `${seen}, ${dropped} failed`,
         "A read may fail when its file is replaced meanwhile. Replicas repeat it; other programs have to open the file again.",
       );
     }
