@@ -81,14 +81,14 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
       clearInterval(showing),
     );
     // The volume is whole by now, so a failure here must not advise another rebuild.
-    const given = await giveControlAway(directory).then(
-      (uid) =>
-        uid !== undefined && `.safefile belongs to user ${uid}, as the directory does. Run the replicas as that user.`,
-      (error: unknown) => `.safefile still belongs to root. Give it to the replicas' user: ${causeOf(error).trim()}`,
-    );
-    if (given) await print(stdout, given);
+    const given = await giveControlAway(directory).catch((error: unknown) => causeOf(error).trim());
+    if (typeof given === "number")
+      await print(stdout, `.safefile belongs to user ${given}, as the directory does. Run the replicas as that user.`);
     await print(stdout, summaryOf(rebuilt, directory, report.losses, performance.now() - startMs).join("\n"));
-    return report.losses > 0 ? EXIT_FAILED : 0;
+    if (typeof given !== "string") return report.losses > 0 ? EXIT_FAILED : 0;
+    const advice = "Give it to the replicas' user with `chown -Rh` before they start; do not rebuild again";
+    await print(stderr, `.safefile still belongs to root. ${advice}. The cause: ${given}`);
+    return EXIT_FAILED;
   } catch (error) {
     const isRefused = REFUSALS.some((type) => error instanceof type);
     const why = (isRefused ? (error as Error).message : causeOf(error)).replace(/\.?$/, ".");

@@ -63,4 +63,12 @@ test("the manual's drill works as it is written", async (t) => {
   assert.match(limited.output(), /\n1 entry got this user as owner/);
   const [directory, file] = ["closed", "closed/precious"].map((name) => fs.statSync(`${base}/new/${name}`));
   assert.deepEqual([directory!.mode & 0o777, file!.mode & 0o777, file!.uid], [0o500, 0o400, 0]);
+
+  // The replicas of the directory's owner could not start on what this root leaves.
+  fs.mkdirSync(`${base}/theirs`);
+  fs.chownSync(`${base}/theirs`, NOBODY, NOBODY);
+  const unable = ["--bounding-set=-chown", `${bin}/safefile-server`, "rebuild", "theirs", "--from", url];
+  const kept = startCommand(cleanup, ["setpriv", ...unable], { cwd: base, env });
+  assert.equal(await kept.exited, 1, kept.output());
+  assert.match(kept.output(), /\.safefile still belongs to root.*do not rebuild again/);
 });
