@@ -21,6 +21,12 @@ export async function health(context: CommandContext, { wait = false }: { readon
   const unpublished = await unpublishedAt(context, timeoutMs);
   if (!unpublished) return await output.result({ address, status: "serving" }, `${address} is serving`);
   // The exit code stays 0: a probe must not take a replica away that serves all other paths.
+  if (unpublished instanceof SafefileError)
+    return await output.result(
+      { address, status: "serving", unpublishedError: unpublished.message },
+      `${address} is serving, but did not tell whether all committed changes are published. Ask again.`,
+      unpublished.message,
+    );
   const lines = unpublished.map(({ message }) => message);
   await output.result(
     { address, status: "serving", unpublished },
@@ -31,12 +37,16 @@ export async function health(context: CommandContext, { wait = false }: { readon
   );
 }
 
-/** The changes that cannot be published, as far as the caller may see their incidents. Undefined if there are none. */
+/**
+ * The changes that cannot be published, as far as the caller may see their incidents. Undefined if there are none, and the
+ * error if the replica does not tell.
+ */
 async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
   const options = { signal, deadlineMs };
+  const answer = await client.call(healthCheck(), { service: PUBLICATION }, options).catch(refusalIn);
   // An older replica does not know the name.
-  const answer = await client.call(healthCheck(), { service: PUBLICATION }, options).catch(ignoreRefusal);
-  if (!answer || answer.status === SERVING) return undefined;
+  if (answer instanceof SafefileError) return answer.status === "NOT_FOUND" ? undefined : answer;
+  if (answer.status === SERVING) return undefined;
   // Each replica records an incident of its own.
   const found = new Map<string, { path: string; operationId: string; message: string }>();
   try {
@@ -47,14 +57,14 @@ async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: num
       if (kind === IncidentKind.VOLUME && outcome === Outcome.COMMITTED && !found.has(operationId))
         found.set(operationId, { path, operationId, message });
   } catch (error) {
-    ignoreRefusal(error);
+    refusalIn(error);
   }
   return [...found.values()];
 }
 
-function ignoreRefusal(error: unknown): undefined {
-  if (!(error instanceof SafefileError)) throw error;
-  return undefined;
+function refusalIn(error: unknown): SafefileError {
+  if (!(error instanceof SafefileError) || error.status === "CANCELLED") throw error;
+  return error;
 }
 
 /** Why the replica does not serve; undefined when it does. Throws errors that waiting does not cure. */
