@@ -133,3 +133,14 @@ test("a name that the volume has in NFD gets no twin in NFC", async () => {
   assert.match(await fails(4, "sync", local, "h"), /is in the way.*safefile adopt/);
   assert.deepEqual(readdirSync(`${volume}/h`), ["cafe\u0301"]);
 });
+
+test("sync advises adopt only when it has left out a name that is not valid", async () => {
+  const local = plant(`${dir}/advice`, { a: "1" });
+  plant(`${volume}/advice`, { "closed/b": "2" });
+  chmodSync(`${volume}/advice/closed`, 0);
+  const unreadable = await fails(7, "sync", "--delete", local, "advice");
+  assert.match(unreadable, /closed: left out/);
+  assert.doesNotMatch(unreadable, /adopt/);
+  plant(`${volume}/advice`, { "cafe\u0301": "3" });
+  assert.match(await fails(7, "sync", "--delete", local, "advice"), /2 entries were left out.*safefile adopt/);
+});

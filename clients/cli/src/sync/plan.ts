@@ -36,11 +36,13 @@ export interface Plan {
   readonly unchanged: number;
   /** Entries that `delete` should remove and the service cannot, and directories that it may not list. */
   readonly leftOut: readonly LeftOut[];
+  /** Whether one of those is left out for its name. */
+  readonly hasInvalidName: boolean;
 }
 
 /** The changes that make `target` equal to `source`. Throws when something in their way has to stay. */
 export function planOf(source: SourceTree, target: TargetTree, options: PlanOptions): Plan {
-  const { removals, occupied, leftOut, unreadable } = extrasOf(source, target, options);
+  const { removals, occupied, leftOut, hasInvalidName, unreadable } = extrasOf(source, target, options);
   const changes: Change[] = [];
   const replaced = new Set<string>();
   let unchanged = 0;
@@ -60,7 +62,7 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
   const isInTheWay = ({ path }: Change): boolean =>
     ancestorsOf(target.relativeOf(path)).some((each) => replaced.has(each));
   const [first, last] = [removals.filter(isInTheWay), removals.filter((each) => !isInTheWay(each))];
-  return { changes: [...first, ...changes, ...last], unchanged, leftOut };
+  return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName };
 }
 
 /** Decides about all that only the target has. `occupied` has the directories in which some of that stays. */
@@ -68,6 +70,7 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   const occupied = new Set<string>();
   const unreadable = new Set<string>();
   const leftOut: LeftOut[] = [];
+  let hasInvalidName = false;
   const removals: Change[] = [];
   const keepAbove = (relative: string): void => {
     for (const directory of ancestorsOf(relative)) occupied.add(directory);
@@ -83,7 +86,9 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
     keepAbove(relative);
     if (entry.unreadable) for (const set of [occupied, unreadable]) set.add(relative);
     const isNeeded = deletes || (entry.unreadable && source.has(relative));
-    if (isNeeded && !isExcluded(relative, entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
+    if (!isNeeded || isExcluded(relative, entry.type === FileType.DIRECTORY)) continue;
+    leftOut.push(leftOutOf(entry));
+    hasInvalidName ||= !entry.unreadable;
   }
   for (const [relative, there] of [...target.entries].reverse()) {
     if (source.has(relative)) continue;
@@ -94,7 +99,7 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
     if (!isUnwanted || type === "other" || occupied.has(relative)) keepAbove(relative);
     else removals.push({ action: "delete", path, type, step: { action: "remove", path, ...conditionOf(there) } });
   }
-  return { removals, occupied, leftOut, unreadable };
+  return { removals, occupied, leftOut, hasInvalidName, unreadable };
 }
 
 function checkReplaceable({ path, type }: FileInfo, relative: string, isOccupied: boolean, options: PlanOptions): void {

@@ -95,9 +95,6 @@ async function report(
     { ...document, ...ownersDocument(...results), leftOut: plan.leftOut.length, operationIds },
     `${root || "."}: ${line}${undo}`,
   );
-  if (plan.leftOut.length > 0)
-    throw new CliError(
-      `${leftOutSentence(plan.leftOut.length)} \`safefile adopt\` mends a name that is not valid.`,
-      EXIT.partial,
-    );
+  const advice = plan.hasInvalidName ? " `safefile adopt` mends a name that is not valid." : "";
+  if (plan.leftOut.length > 0) throw new CliError(`${leftOutSentence(plan.leftOut.length)}${advice}`, EXIT.partial);
 }
