@@ -122,7 +122,8 @@ export class Notices {
 
   rebuilt({ paths, records }: Rebuilt): void {
     if (records === 0) return; // A new volume has no index yet.
-    const message = `Redis had lost its data; the index of ${paths} paths was rebuilt from the volume.`;
+    // Replicas drop the index themselves, too, and the one that rebuilds it cannot tell who did.
+    const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys.`;
     this.incidents.report({ kind: "INDEX", message });
   }
 

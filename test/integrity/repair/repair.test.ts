@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { IncidentKind } from "@safefile/client";
+import { until } from "../../../services/model/waiting.js";
+import { all } from "../../support/all.js";
 import { stored } from "../verify/store.js";
 import { assertWhole, fill, remove, start } from "./repairs.js";
 
@@ -14,4 +17,15 @@ test("I21: a pack that has lost its end is listed again, although the manifest i
     [],
   );
   await assertWhole(site);
+});
+
+test("the incident of the new index after a repair does not blame Redis", async (t) => {
+  const { root, site } = await start(t);
+  await fill(site);
+  remove(root, "history/manifests");
+  await site.repair();
+  await using served = await site.serve();
+  const found = async () => (await all(served.client.incidents())).find(({ kind }) => kind === IncidentKind.INDEX);
+  const incident = await until({ msMax: 60_000, pauseMs: 20 }, found);
+  assert.match(incident?.message ?? "", /was rebuilt from the volume.*expected after a repair/);
 });
