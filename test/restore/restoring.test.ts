@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
+import { resultOf } from "../../services/monitoring/telemetry/reason.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import { Grouping } from "../../services/restore/grouping.js";
 import type { Job } from "../../services/restore/job.js";
@@ -19,7 +21,7 @@ const refused: Submit = () =>
   Promise.reject(new AccessDeniedError({ identity: "", action: "restore", path: "top", isTree: false, rules: [] }));
 
 /** The steps that bring a lost tree back. The submissions go through `ways`, one each, and then straight to the pipeline. */
-async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamper: Tamper = {}) {
+async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamper: Tamper = {}, lockWaitMs = 400_000) {
   const world = await World.start(t);
   const core = await world.core({ tamper });
   const steps: Step[] = [];
@@ -35,7 +37,7 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
     ...core,
     submit,
     demand: () => undefined,
-    limits: { lockWaitMs: 400_000, restoreGroupMin: 2 },
+    limits: { lockWaitMs, restoreGroupMin: 2 },
   } as unknown as RestoreDependencies;
   const restoring = new Restoring(dependencies, JOB, undefined, true);
   const grouping = new Grouping(dependencies, JOB, restoring);
@@ -80,6 +82,21 @@ test("I5, I6: a refusal of the repetition does not make an unknown outcome known
 test("I16: a group that is refused ends no step, and makes no directory", async (t) => {
   const { root, carryOutGroup, revisions } = await lostTree(t, () => [refused]);
   assert.deepEqual([await carryOutGroup(), existsSync(`${root}/top`), await revisions()], [[], false, [1, 1]]);
+});
+
+test("a group that gives way ends no step, and the report does not count it as a failed operation", async (t) => {
+  const results: string[] = [];
+  const late =
+    (real: Submit): Submit =>
+    async (wanted) => {
+      await once(wanted.signal, "abort");
+      return await real(wanted).catch((error: unknown) => {
+        results.push(resultOf(error));
+        throw error;
+      });
+    };
+  const { carryOutGroup, revisions } = await lostTree(t, (real) => [late(real)], {}, 40);
+  assert.deepEqual([await carryOutGroup(), await revisions(), results], [[], [1, 1], ["rejected"]]);
 });
 
 test("a group that must replace nothing spares a file that another program makes at the last moment", async (t) => {

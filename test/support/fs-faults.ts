@@ -8,10 +8,12 @@ export type Call = "fdatasync" | "fsync" | "close";
 
 /** Decides whether `call` on the file named `at` fails. Undefined: nothing fails. */
 let failing: ((call: Call, at: string) => boolean) | undefined;
+let failureCode = "EIO";
 
-/** Makes the next `times` calls on files whose name matches fail with EIO. */
-export function failNext(call: Call, name: RegExp, times = 1): { readonly left: number } {
+/** Makes the next `times` calls on files whose name matches fail with `code`. */
+export function failNext(call: Call, name: RegExp, times = 1, code = "EIO"): { readonly left: number } {
   const state = { left: times };
+  failureCode = code;
   failing = (made, at) => {
     if (made !== call || state.left === 0 || !name.test(at)) return false;
     state.left -= 1;
@@ -26,7 +28,8 @@ export function failNoMore(): void {
 
 type Done = (error?: Error | null) => void;
 
-const failure = (call: Call): Error => Object.assign(new Error(`EIO: i/o error, ${call}`), { code: "EIO" });
+const failure = (call: Call): Error =>
+  Object.assign(new Error(`${failureCode}: i/o error, ${call}`), { code: failureCode });
 
 for (const call of ["fdatasync", "fsync", "close"] as const) {
   const real = fs[call] as (fd: number, done?: Done) => void;
