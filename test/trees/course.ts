@@ -24,7 +24,7 @@ const ANY = { etag: undefined, ifRevision: undefined };
 const ZEROS = Buffer.alloc(FILE_BYTES);
 
 /** A key stream is the cheapest source of bytes that differ for each seed and do not compress. */
-const contentOf = (seed: string): Buffer =>
+export const contentOf = (seed: string): Buffer =>
   createCipheriv("aes-128-ctr", hash("md5", seed, "buffer"), Buffer.alloc(16)).update(ZEROS);
 const manyOf = (kind: string, count: number, version: string): State =>
   Object.fromEntries(

@@ -55,12 +55,14 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Claims `trees`, once all other claims there are resolved. It ends any offer, whose maker may have looked before.
+   * Claims `trees`, once all other claims there are resolved or passed. It ends any offer, whose maker may have looked before.
    * With `yields` it stops no other transaction, and returns false instead.
    */
   async make(operation: OperationId, trees: readonly string[], yields = false): Promise<boolean> {
+    const passed = new Set<OperationId>();
     const overlaps = (claim: TreeClaim): boolean =>
       isInForce(claim) &&
+      !passed.has(claim.operation) &&
       claim.trees.some((other) => trees.some((own) => isWithin(own, other) || isWithin(other, own)));
     for (;;) {
       let rival: TreeClaim | undefined;
@@ -72,7 +74,7 @@ export class Claims implements TreeClaims {
       });
       if (!rival) return true;
       if (yields && rival.state === "staging") return false;
-      await this.resolve(rival.operation);
+      if (!(await this.resolveFor(trees, rival.operation))) passed.add(rival.operation);
     }
   }
 
@@ -161,26 +163,29 @@ export class Claims implements TreeClaims {
   }
 
   /**
-   * Resolves a transaction for a writer of `path`, which it has claimed. False if it cannot be published, and changes
-   * nothing at, above or below that path: the claim stays then, and the writer may pass it. Throws UnpublishedError.
+   * Resolves a transaction for a writer of `paths`, which it has claimed. False if it cannot be published, and changes
+   * nothing at, above or below them: the claim stays then, and the writer may pass it. Throws UnpublishedError.
    */
-  async resolveFor(path: FilePath, operation: OperationId): Promise<boolean> {
-    if (this.obstacles.has(operation) && !(await this.concerns(operation, path))) return false;
+  async resolveFor(paths: readonly string[], operation: OperationId): Promise<boolean> {
+    if (this.obstacles.has(operation) && !(await this.concerns(operation, paths))) return false;
     try {
       await this.resolve(operation);
       return true;
     } catch (error) {
-      if (!(error instanceof UnpublishedError) || (await this.concerns(operation, path))) throw error;
+      if (!(error instanceof UnpublishedError) || (await this.concerns(operation, paths))) throw error;
       return false;
     }
   }
 
   /** While a committed claim stands, the transaction is the head of all its paths. */
-  private async concerns(operation: OperationId, path: FilePath): Promise<boolean> {
+  private async concerns(operation: OperationId, paths: readonly string[]): Promise<boolean> {
     const { archive } = this;
-    for (const each of [path, ...ancestorsOf(path)])
-      if ((await archive.headOf(each))?.operation === operation) return true;
-    for await (const head of archive.headsIn(path)) if (head.operation === operation) return true;
+    if (paths.includes("")) return true;
+    for (const path of paths as readonly FilePath[]) {
+      for (const each of [path, ...ancestorsOf(path)])
+        if ((await archive.headOf(each))?.operation === operation) return true;
+      for await (const head of archive.headsIn(path)) if (head.operation === operation) return true;
+    }
     return false;
   }
 

@@ -91,18 +91,15 @@ export class ColdHeads implements ColdPaths {
 
   async headForWriter(path: FilePath): Promise<ColdHead> {
     const { manifests } = this.archive;
-    /** A transaction that cannot be published, and has nothing to do with this path. */
-    let passed: OperationId | undefined;
-    const rivalIn = (manifest: Manifest): OperationId | undefined => {
-      const operation = claimAt(manifest, path)?.operation;
-      return operation === passed ? undefined : operation;
-    };
+    /** Transactions that cannot be published, and have nothing to do with this path. */
+    const passed = new Set<OperationId>();
+    const rivalIn = (manifest: Manifest): OperationId | undefined => claimAt(manifest, path, passed)?.operation;
     for (;;) {
       const { manifest } = await manifests.current();
       // The owner of the claim may have looked for batons before the blank one was there.
       const rival = rivalIn(manifest);
       if (rival) {
-        if (!(await this.claims.resolveFor(path, rival))) passed = rival;
+        if (!(await this.claims.resolveFor([path], rival))) passed.add(rival);
         continue;
       }
       // So may the maker of an offer.

@@ -38,8 +38,10 @@ export const isInForce = ({ state }: TreeClaim): boolean => state === "staging" 
 export const claimOf = ({ claims }: Claiming, operation: string): TreeClaim | undefined =>
   claims?.find((claim) => claim.operation === operation);
 
-export const claimAt = ({ claims }: Claiming, path: string): TreeClaim | undefined =>
-  claims?.find((claim) => isInForce(claim) && claim.trees.some((tree) => isWithin(path, tree)));
+export const claimAt = ({ claims }: Claiming, path: string, passed?: ReadonlySet<string>): TreeClaim | undefined =>
+  claims?.find(
+    (claim) => isInForce(claim) && !passed?.has(claim.operation) && claim.trees.some((tree) => isWithin(path, tree)),
+  );
 
 export const isClaimed = (manifest: Claiming, path: string): boolean => claimAt(manifest, path) !== undefined;
 
@@ -51,12 +53,15 @@ export function isUncommitted(manifest: Claiming, pack: string): boolean {
   return state === "staging" || state === "stopped";
 }
 
-/** The manifest with `next` in the place of the claim of `operation`. */
+/**
+ * The manifest with `next` in the place of the claim of `operation`. It comes first, and so before each stuck claim that it
+ * has passed: readers, and the writers of older versions, heed only the first claim at a path.
+ */
 export function withClaim<Manifest extends Claiming>(
   manifest: Manifest,
   operation: OperationId,
   next?: TreeClaim,
 ): Manifest {
-  const claims = [...(manifest.claims ?? []).filter((claim) => claim.operation !== operation), ...(next ? [next] : [])];
+  const claims = [...(next ? [next] : []), ...(manifest.claims ?? []).filter((claim) => claim.operation !== operation)];
   return { ...manifest, claims: claims.length > 0 ? claims : undefined };
 }

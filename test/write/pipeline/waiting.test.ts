@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import type { Claims } from "../../../services/history/claims/claims.js";
+import { claimAt, claimOf } from "../../../services/history/manifest/tree-claim.js";
 import { outlineOf } from "../../../services/history/store/receipt.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { beside, FAST, purge } from "../../history/forget/scene.js";
@@ -9,7 +11,7 @@ import { snap, textIn } from "../../history/snapshots/scene.js";
 import { findingsOf } from "../../integrity/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
 import { type Core, ioError, refusal, startCore, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
-import { submit, writing } from "../../trees/course.js";
+import { contentOf, submit, writing } from "../../trees/course.js";
 
 const MOVE = [toWrite("a/free", "new"), toRemove("a/source"), toWrite("a/target", "moved")];
 
@@ -83,12 +85,14 @@ test("a transaction that waits holds up no barrier, and a snapshot has all of it
 test("I4: what another program writes at paths that wait is kept when they are published", async (t) => {
   const world = await World.start(t);
   const { obstacle, tamper } = obstructed();
-  const core = await world.core({ ...FAST, tamper });
+  const [owner, core] = [await world.core({ ...FAST, tamper }), await world.core({ ...FAST, tamper })];
+  // Two publishers at once would each keep a copy, so the owner's own tries are left out.
+  t.mock.method(owner.waiting, "retry", async () => undefined);
   const reported = t.mock.method(core.journals, "onDamage", () => undefined);
   obstacle.stands = false;
-  await core.write("a/target", "older");
+  await owner.write("a/target", "older");
   obstacle.stands = true;
-  await getStuck(core);
+  await getStuck(owner);
   const outside = ["a/source", "a/target"];
   // One has the size of the revision that it replaces.
   writeFileSync(`${world.root}/a/source`, "other");
@@ -137,11 +141,27 @@ for (const last of ["checkpoint", "compaction"] as const)
     const { obstacle, tamper } = obstructed();
     const next = await found(root, { ...FAST, tamper });
     await next.replay.runIfNeeded();
-    assert.equal((await next.waiting.retryAll()).length, 1);
+    assert.equal((await next.waiting.retryAll()).length, 1, "I1: the change waits no more");
     assert.ok(existsSync(`${root}/a/source`));
     obstacle.stands = false;
     assert.deepEqual(await next.waiting.retryAll(), []);
     await assertPublished(next, root);
+  });
+
+for (const by of ["the upkeep", "a writer"] as const)
+  test(`I3: a power cut does not bring back a waiting change that ${by} has published`, async (t) => {
+    const { obstacle, tamper } = obstructed();
+    const { core, disk, found } = await beforeCut(t, { ...FAST, tamper });
+    await getStuck(core);
+    await core.checkpointer.run();
+    obstacle.stands = false;
+    if (by === "the upkeep") assert.deepEqual(await core.waiting.retryAll(), []);
+    await core.write("a/target", "later");
+    const root = await disk.cut();
+    const next = await found(root, FAST);
+    await next.replay.runIfNeeded();
+    assert.deepEqual(await next.waiting.retryAll(), []);
+    assert.equal(readFileSync(`${root}/a/target`, "utf8"), "later", "I3: the waiting change has replaced a later one");
   });
 
 test("I1: what a replay cannot publish holds up no snapshot and no capture, and is not taken for published", async (t) => {
@@ -177,14 +197,31 @@ test("a large transaction that waits holds up only its own paths, although it ha
     outcome: "NOT_COMMITTED",
     message: /"a\/target".*EPERM/,
   });
-  await assert.rejects(submit(other, { intents: [], large: writing({ "elsewhere/synced": "new" }) }, ""), {
-    outcome: "NOT_COMMITTED",
-    message: /"a\/target".*EPERM.*`chattr -ia a`/,
-  });
+  const sync = (state: Record<string, string>) => submit(other, { intents: [], large: writing(state) }, "");
+  await beside([core], sync({ "elsewhere/file": "synced", "a/synced": "synced" }));
+  for (const path of ["elsewhere/file", "a/synced"])
+    assert.deepEqual(readFileSync(`${world.root}/${path}`), Buffer.from(contentOf("synced")));
+  for (const state of [{ "elsewhere/synced": "new", "top-1": "too early" }, { a: "too early" }, files])
+    await assert.rejects(sync(state), { outcome: "NOT_COMMITTED", message: /"a\/target".*EPERM.*`chattr -ia a`/ });
   writeFileSync(`${world.root}/outside`, "of another program");
   assert.ok((await leftOutBy(other, "")).includes("a/target"));
   assert.ok(await other.revisions.head("outside" as FilePath));
   obstacle.stands = false;
   assert.deepEqual(await other.waiting.retryAll(), []);
   assert.deepEqual(await findingsOf(other), []);
+});
+
+test("I3: a writer stops a large transaction that has passed the claim of one that waits", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ ...FAST, tamper: obstructed().tamper });
+  await core.write("a/source", "stays");
+  const files = Object.fromEntries(Array.from({ length: 70 }, (_, at) => [`top-${at}`, "new"]));
+  await assert.rejects(submit(core, { intents: [], large: writing({ ...files, "a/target": "new" }) }, ""));
+  const passing = core.incarnation.nextOperation();
+  assert.ok(await (core.batons.cold.claims as Claims).make(passing, ["elsewhere"]));
+  const { manifests } = core.archive;
+  // An older replica looks no further than this.
+  assert.equal(claimAt(manifests.known.manifest, "elsewhere/file")?.operation, passing);
+  await core.write("elsewhere/file", "first");
+  assert.equal(claimOf(manifests.known.manifest, passing)?.state, "stopped");
 });
