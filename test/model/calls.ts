@@ -38,6 +38,8 @@ export interface Baton {
 }
 
 export const isFinished = ({ owner, last }: Baton): boolean => owner === last;
+/** `last` has committed, and the live path may not show it yet. */
+export const isWaiting = ({ owner, last }: Baton): boolean => owner === `${last}r`;
 
 export const stagingOf = (incarnation: string): string => `staging/${incarnation}`;
 export const staged = (operation: Operation): string => `${stagingOf(incarnationOf(operation))}/${operation}`;

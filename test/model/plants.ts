@@ -91,6 +91,30 @@ export const PLANTS = {
     fault: "replay orders the changes of a path by their epochs alone",
     foundIn: "a group and a writer",
   },
+  "no waiting baton": {
+    fault: "the baton of a path that cannot be published is finished",
+    foundIn: "a transaction that waits and a writer",
+  },
+  "waiting baton taken unpublished": {
+    fault: "a waiting baton is taken before its change is published",
+    foundIn: "a transaction that waits and a writer",
+  },
+  "waiting baton taken without a sync": {
+    fault: "a waiting baton is taken before the publication is durable",
+    foundIn: "a transaction that waits and a writer",
+  },
+  "waiting ends without a sync": {
+    fault: "a waiting baton is finished before the publication is durable",
+    foundIn: "a transaction that waits and a writer",
+  },
+  "what waits is removed": {
+    fault: "replay removes the files of a change that waits behind a checkpoint",
+    foundIn: "a transaction that waits and a writer",
+  },
+  "what was published waits again": {
+    fault: "replay believes a waiting baton although the path has a later record",
+    foundIn: "a transaction that waits and a writer",
+  },
 } as const;
 
 export type Plant = keyof typeof PLANTS;

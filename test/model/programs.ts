@@ -3,7 +3,7 @@
  * same rules.
  */
 import * as call from "./calls.js";
-import { type Baton, isFinished, type Program } from "./calls.js";
+import { type Baton, isFinished, isWaiting, type Program } from "./calls.js";
 import type { Plant } from "./plants.js";
 import { readHistory } from "./replay.js";
 import { type Change, incarnationOf, type Kind, type Operation, type Path, type RecordEntry } from "./state.js";
@@ -19,6 +19,8 @@ export interface Wish {
   readonly next?: Wish;
   /** For a single write: the earlier changes of its group, which have no staged names. */
   readonly riders?: readonly Operation[];
+  /** For several paths: those that refuse their publication to this operation, and so begin to wait. */
+  readonly obstructed?: readonly Path[];
 }
 
 /** Thrown when an operation cannot go on. It then stops itself and answers NOT_COMMITTED, if it still can. */
@@ -115,7 +117,7 @@ export class Replica {
         yield* this.giveBirth(operation, path);
         continue;
       }
-      if (!isFinished(seen) && isRepair(seen.owner)) throw new GivenUp();
+      if (!isFinished(seen) && isRepair(seen.owner) && !isWaiting(seen)) throw new GivenUp();
       const last = yield* this.lastAfter(seen, path);
       const next = { epoch: seen.epoch + 1, owner: operation, last };
       if (yield* call.moveBaton(path, seen, next)) return next;
@@ -131,6 +133,11 @@ export class Replica {
   }
 
   private *lastAfter(seen: Baton, path: Path): Program<Operation> {
+    if (isWaiting(seen)) {
+      if (!this.has("waiting baton taken unpublished")) yield* this.finish(seen.last, path);
+      if (!this.has("waiting baton taken without a sync")) yield* call.syncNames();
+      return seen.last;
+    }
     if (isFinished(seen) || (yield* this.resolve(seen.owner, path)) !== "COMMITTED") return seen.last;
     const change = (yield* call.changesOf(seen.owner)).find((each) => each.path === path);
     return change?.kind === "look" ? seen.last : seen.owner;
@@ -200,20 +207,42 @@ export class Replica {
     return false;
   }
 
-  private *finishOwn({ operation, changes: asked, next }: Wish, changes: readonly Change[]): Program {
+  private *finishOwn({ operation, changes: asked, next, obstructed = [] }: Wish, changes: readonly Change[]): Program {
     if (next) {
       const [{ epoch, base }] = changes as [Change];
       return yield* this.change(next, { epoch, owner: operation, last: base });
     }
     if (this.asDirectory({ operation, changes: asked })) {
-      for (const { path, kind } of changes) if (kind !== "look") yield* this.finish(operation, path);
+      yield* this.publish(operation, changes, obstructed);
       yield* call.removeDirectory(call.committed(operation));
     } else if (changes[0]?.kind === "create") yield* call.unlink(call.staged(operation));
     for (const { path, kind, epoch, base } of changes) {
+      if (obstructed.includes(path)) continue;
       const last = kind === "look" ? base : operation;
       yield* call.moveBaton(path, { epoch, owner: operation, last: base }, { epoch, owner: last, last });
     }
     yield* call.settleInMemory(operation);
+  }
+
+  /** Publishes a committed operation as far as it can. The batons of the `obstructed` paths then say that they wait. */
+  private *publish(operation: Operation, changes: readonly Change[], obstructed: readonly Path[]): Program {
+    for (const { path, kind } of changes)
+      if (kind !== "look" && !obstructed.includes(path)) yield* this.finish(operation, path);
+    for (const path of obstructed) {
+      const seen = yield* call.look(path);
+      if (seen?.owner !== operation || isFinished(seen)) continue;
+      const owner = this.has("no waiting baton") ? operation : `${operation}r`;
+      yield* call.moveBaton(path, seen, { epoch: seen.epoch + 1, owner, last: operation });
+    }
+  }
+
+  /** The upkeep of any replica, once the obstacle is gone: publishes a path that waits, and finishes its baton. */
+  *retry(path: Path): Program {
+    const seen = yield* call.look(path);
+    if (!seen || !isWaiting(seen)) return;
+    yield* this.finish(seen.last, path);
+    if (!this.has("waiting ends without a sync")) yield* call.syncNames();
+    yield* call.moveBaton(path, seen, { ...seen, owner: seen.last });
   }
 
   /** Stops an own operation: first the fence, then a durable abort record, then the answer. */
@@ -231,8 +260,8 @@ export class Replica {
     if (yield* call.isKnown(request)) throw new GivenUp();
   }
 
-  /** The survivor `by` ends the incarnation `dead`, which may only be slow. */
-  *end(by: string, dead: string): Program {
+  /** The survivor `by` ends the incarnation `dead`, which may only be slow. It cannot publish the `obstructed` paths. */
+  *end(by: string, dead: string, obstructed: readonly Path[] = []): Program {
     const staging = call.stagingOf(dead);
     if (this.has("renamed directory")) yield* call.rename(staging, `fenced/${dead}`);
     for (let attempt = 0; attempt < TRIES; attempt++) {
@@ -240,7 +269,7 @@ export class Replica {
       if (yield* call.removeDirectory(staging)) break;
     }
     if (yield* call.exists(staging)) return;
-    yield* this.finishCommitted(dead);
+    yield* this.finishCommitted(dead, obstructed);
     const { records, length } = yield* call.readJournal(dead);
     const deciderOf = ({ record, carrier }: RecordEntry) => carrier ?? record;
     for (const [decider, entries] of Map.groupBy(records, deciderOf)) {
@@ -258,11 +287,10 @@ export class Replica {
   }
 
   /** Publishes all changes that operations of `incarnation` have committed and not published yet. */
-  *finishCommitted(incarnation: string): Program {
+  *finishCommitted(incarnation: string, obstructed: readonly Path[] = []): Program {
     for (const operation of yield* call.list("committed")) {
       if (incarnationOf(operation) !== incarnation) continue;
-      for (const { path, kind } of yield* call.changesOf(operation))
-        if (kind !== "look") yield* this.finish(operation, path);
+      yield* this.publish(operation, yield* call.changesOf(operation), obstructed);
     }
   }
 

@@ -13,7 +13,7 @@ import {
   type Recorded,
   type Witness,
 } from "../../services/storage/recovery/history.js";
-import { batonAt, Call, isFinished, live, setBaton } from "./calls.js";
+import { type Baton, batonAt, Call, committed, isFinished, isWaiting, live, setBaton } from "./calls.js";
 import type { Plant } from "./plants.js";
 import { Violation } from "./search.js";
 import { incarnationOf, NOTHING, type Operation, type Path, type RecordEntry, type State } from "./state.js";
@@ -39,7 +39,9 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   for (const { changes } of read.values())
     for (const { path, epoch } of changes) lowest.set(path, Math.min(epoch, lowest.get(path) ?? epoch));
   if (plant !== "no witness") for (const [path, epoch] of lowest) readBaton(state, path, epoch, read, witnesses);
-  const isUnread = (operation: OperationId): boolean => !state.recordOf(operation) || !read.has(operation);
+  // Of a record before a checkpoint, only the changes of some paths are read.
+  const isUnread = (operation: OperationId): boolean =>
+    !read.has(operation) || read.get(operation)?.isResolved === true;
   return historyOf([...read.values()], aborted, { witnesses, isUnread });
 }
 
@@ -97,12 +99,19 @@ export function cutAndReplay(state: State, names: ReadonlyMap<string, string>, p
   after.names.clear();
   after.settled.clear();
   for (const [name, value] of names) after.names.set(name, value);
-  if (plant !== "leftovers kept")
-    for (const name of names.keys()) if (/^(staging\/.*|committed|fenced)\//.test(name)) after.names.delete(name);
+  const waiting = waitingIn(after);
+  const kept = [...waiting.values()].map(({ last }) => `${committed(last)}/`);
+  const isKept = (name: string): boolean =>
+    plant === "leftovers kept" ||
+    (plant !== "what waits is removed" && kept.some((each) => `${name}/`.startsWith(each)));
+  for (const name of names.keys())
+    if (/^(staging\/.*|committed|fenced)\//.test(name) && !isKept(name)) after.names.delete(name);
   const history = read(after, plant);
   for (const abort of history.leftOut) after.journal.push({ by: "Z", abort });
   for (const [path, { chain, head, epoch }] of history.paths) {
     after.heads.set(path, chainOf(state, path, chain, head));
+    // A record of a later epoch shows that the path was published, and that the cut has brought its baton back.
+    if ((waiting.get(path)?.epoch ?? 0) > (plant === "what was published waits again" ? 0 : epoch)) continue;
     const left = after.leftBy(head, path);
     if (left === undefined) after.names.delete(live(path));
     else after.names.set(live(path), left);
@@ -114,6 +123,19 @@ export function cutAndReplay(state: State, names: ReadonlyMap<string, string>, p
   assertKept(state, after);
   after.synced = new Map(after.names);
   return after;
+}
+
+/** The waiting batons of operations whose records a checkpoint has passed. No replay repeats their publication. */
+function waitingIn(state: State): Map<Path, Baton> {
+  const isPassed = (operation: Operation): boolean => {
+    const own = state.journal.filter(({ by }) => by === incarnationOf(operation));
+    const upTo = state.checkpoints.get(incarnationOf(operation))?.upTo ?? 0;
+    return own.slice(0, upTo).some((entry) => "record" in entry && entry.record === operation);
+  };
+  const batons = [...state.heads.keys()].map((path) => [path, batonAt(state, path)] as const);
+  return new Map(
+    batons.flatMap(([path, seen]) => (seen && isWaiting(seen) && isPassed(seen.last) ? [[path, seen]] : [])),
+  );
 }
 
 function read(state: State, plant: Plant | undefined): CommitHistory {
@@ -146,7 +168,8 @@ function assertKept(before: State, after: State): void {
     const kept = after.heads.get(path) ?? [];
     for (const operation of chain)
       if (!kept.includes(operation)) throw new Violation(`I1: ${operation} on ${path} is lost by a power cut`);
-    if (after.names.get(live(path)) !== after.leftBy(after.head(path), path))
+    const isStillToCome = waitingIn(after).has(path) && after.names.has(`${committed(after.head(path))}/${path}`);
+    if (!isStillToCome && after.names.get(live(path)) !== after.leftBy(after.head(path), path))
       throw new Violation(`I2: after a power cut ${path} is not what its head left`);
   }
   for (const [operation, outcome] of before.answers)

@@ -35,6 +35,7 @@ const write = (operation: Operation, ...paths: Path[]): Wish => ({
 
 const TWICE: Wish = { ...write("A1", "p"), next: write("A2", "p") };
 const GROUP: Wish = { ...write("A3", "p"), riders: ["A1", "A2"] };
+const STUCK: Wish = { ...write("A1", "p", "q"), obstructed: ["q"] };
 
 type Make = (replica: Replica) => Scenario;
 
@@ -196,6 +197,35 @@ const SCENARIOS = {
       world({ files: ["p"] }),
       () => by.change(GROUP),
       () => by.end("B", "A"),
+    ),
+  "a transaction that waits and a writer": (by) =>
+    of(
+      world({ files: ["p", "q"] }),
+      inTurn(
+        () => by.change(STUCK),
+        () => by.checkpoint("A"),
+        () => by.retry("q"),
+      ),
+      () => by.change(write("B1", "q")),
+    ),
+  "a transaction that waits and a lock": (by) =>
+    of(
+      world({ files: ["p", "q"] }),
+      inTurn(
+        () => by.change(STUCK),
+        () => by.checkpoint("A"),
+        () => by.retry("q"),
+      ),
+      () => by.raise("B1", "q"),
+    ),
+  "a survivor that lets a transaction wait": (by) =>
+    of(
+      world({ files: ["p", "q"] }),
+      () => by.change(write("A1", "p", "q")),
+      inTurn(
+        () => by.end("B", "A", ["q"]),
+        () => by.change(write("B1", "q")),
+      ),
     ),
   "three writers": (by) =>
     of(

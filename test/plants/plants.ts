@@ -7,6 +7,7 @@ import { SCHEDULER_PLANTS } from "./scheduler.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
+import { WAITING_PLANTS } from "./waiting.js";
 
 export interface Plant extends Edit {
   readonly name: string;
@@ -66,6 +67,7 @@ export const PLANTS: readonly Plant[] = [
   ...MIRROR_PLANTS,
   ...STALE_NAME_PLANTS,
   ...GROUP_PLANTS,
+  ...WAITING_PLANTS,
   {
     name: "the kernel writes new contents back whenever it likes",
     ...LEFT_TO_THE_KERNEL,

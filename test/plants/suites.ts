@@ -28,6 +28,12 @@ export const SUITES = {
     only: "survivor|cache",
     isInProcess: true,
   },
+  waiting: {
+    file: "test/write/pipeline/waiting.test.js",
+    env: {},
+    only: "holds up no barrier|has published|after a checkpoint",
+    isInProcess: true,
+  },
   drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft", isInProcess: true },
   "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {}, isInProcess: true },
   groups: { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },

@@ -56,7 +56,11 @@ test("a transaction that waits holds up no barrier, and a snapshot has all of it
   assert.deepEqual(texts, ["new", undefined, "moved"]);
 
   writeFileSync(`${world.root}/a/outside`, "of another program");
-  assert.deepEqual(await leftOutBy(other, ""), ["a/source", "a/target"]);
+  assert.deepEqual(
+    await leftOutBy(other, ""),
+    ["a/source", "a/target"],
+    "I4: an old file passes for an outside change",
+  );
   assert.ok(await other.revisions.head("a/outside" as FilePath));
   await other.remove("a/outside");
   const held = {
