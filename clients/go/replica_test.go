@@ -3,6 +3,7 @@ package safefile
 import (
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -37,6 +38,12 @@ func (p place) putOutside(name, text string) {
 	file := p.onDisk(name)
 	must(0, os.MkdirAll(filepath.Dir(file), 0o755))
 	must(0, os.WriteFile(file, []byte(text), 0o644))
+	// The replica runs as the owner of the volume, also when this test runs as root.
+	volume := os.Getenv("SAFEFILE_TEST_VOLUME")
+	owner := must(os.Stat(volume)).Sys().(*syscall.Stat_t)
+	for at := file; len(at) > len(volume); at = filepath.Dir(at) {
+		must(0, os.Chown(at, int(owner.Uid), int(owner.Gid)))
+	}
 }
 
 func (p place) expect(name, text string) {

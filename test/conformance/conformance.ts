@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { statSync } from "node:fs";
 import { after, before, describe, test } from "node:test";
 import { promisify } from "node:util";
 import { Cleanup } from "../support/cleanup.js";
@@ -93,8 +94,8 @@ export function testConformance(clients: readonly Language[]): void {
       }
       if (own !== undefined)
         test("the client's own tests pass", { timeout: BUILD_MS_MAX }, async (t) => {
-          // These tests write to the volume themselves, as the user who has the toolchain.
-          const { a, volume } = await startService(Cleanup.of(t), undefined, { uid: process.geteuid!() });
+          const { a, volume } = await startService(Cleanup.of(t));
+          assert.notEqual(statSync(`${volume}/.safefile`).uid, 0, "the replicas run as root");
           await run(own, { SAFEFILE_TEST_ADDRESS: a, SAFEFILE_TEST_VOLUME: volume });
         });
       if (check !== undefined)

@@ -8,15 +8,11 @@ import type { Service } from "./run.js";
 export const CONTENT_RULES = fileURLToPath(new URL("../../../test/conformance/content-rules.yaml", import.meta.url));
 
 /** Starts two replicas of one volume. */
-export async function startService(
-  cleanup: Cleanup,
-  settings: object = { uploadEndRequired: true },
-  user: { uid?: number } = {},
-): Promise<Service> {
+export async function startService(cleanup: Cleanup, settings: object = { uploadEndRequired: true }): Promise<Service> {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
   const config = { contentRulesFile: CONTENT_RULES, ...settings };
   // One after the other, because the first one creates the format of the volume.
-  const a = await startReplica({ cleanup, volume, redis: [redis.url], config, ...user });
-  const b = await startReplica({ cleanup, volume, redis: [redis.url], config, ...user });
+  const a = await startReplica({ cleanup, volume, redis: [redis.url], config });
+  const b = await startReplica({ cleanup, volume, redis: [redis.url], config });
   return { volume, a: a.address, b: b.address };
 }

@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import stat
 import subprocess
 import tempfile
 import threading
@@ -21,6 +22,7 @@ from tests.service import PATIENCE
 
 PROJECT = Path(__file__).resolve().parent.parent
 ROOT = PROJECT.parent.parent
+NOBODY = 65534
 
 
 class Replica(NamedTuple):
@@ -45,6 +47,10 @@ def replica() -> Iterator[Replica]:
     memory = "/dev/shm"  # noqa: S108
     with tempfile.TemporaryDirectory(dir=memory if os.access(memory, os.W_OK) else None) as volume:
         command = [node, str(ROOT / "dist/services/server/main.js"), volume, "--listen", "127.0.0.1:0"]
+        # Users do not run a replica as root. Only a checkout that nobody else may enter leaves no choice.
+        if os.geteuid() == 0 and all(each.stat().st_mode & stat.S_IXOTH for each in (ROOT, *ROOT.parents)):
+            os.chown(volume, NOBODY, NOBODY)
+            command = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", *command]
         with subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
             address: Future[str] = Future()
             threading.Thread(target=_follow, args=(server.stdout, address), daemon=True).start()

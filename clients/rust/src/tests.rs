@@ -6,6 +6,7 @@ mod file_writer;
 mod own_locks;
 mod update;
 
+use std::os::unix::fs::{MetadataExt, chown};
 use std::path::PathBuf;
 use std::process::Command;
 use std::{env, fs};
@@ -24,6 +25,9 @@ impl Site {
     fn new() -> Self {
         let site = Site { client: Client::new(address()).unwrap(), directory: format!("rust-{}", Uuid::new_v4()) };
         fs::create_dir(site.on_disk("")).unwrap();
+        // The replica runs as the owner of the volume, also when this test runs as root.
+        let owner = fs::metadata(volume()).unwrap();
+        chown(site.on_disk(""), Some(owner.uid()), Some(owner.gid())).unwrap();
         site
     }
 

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { Authority } from "../../support/authority.js";
 import type { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { giveToOrdinaryUser, ORDINARY_USER } from "../../support/ordinary-user.js";
 import { REDIS_RIGHTS, redisServer } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
@@ -23,6 +24,7 @@ export async function startSite(cleanup: Cleanup, network: Network, credentials:
   const hosts = [await network.add("replica-a"), await network.add("replica-b")] as const;
   await network.name(SERVER_NAME, hosts);
   const volume = await tempVolume(cleanup);
+  giveToOrdinaryUser(volume);
   const { cert, key } = authority.issue({ subject: "/CN=replica" });
   const config = {
     tlsCertFile: credentials.file("server.pem"),
@@ -43,6 +45,8 @@ export async function startSite(cleanup: Cleanup, network: Network, credentials:
       volume,
       redis,
       under,
+      // The suite is no test file, so its name does not choose the user.
+      uid: ORDINARY_USER.uid,
       config: { ...config, ...more },
       env: { SAFEFILE_LISTEN: `${ip}:${PORT}` },
     });

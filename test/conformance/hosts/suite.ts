@@ -1,6 +1,6 @@
 /** What hosts.root.release.test.ts runs in namespaces of its own. The tests follow each other on one site. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { connect } from "node:net";
 import { after, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -46,6 +46,8 @@ const clients = languages()
   .filter(({ missing }) => missing === undefined)
   .map(({ name, driver, cwd }) => ({ name, driver: new Driver(driver, cwd, cleanup) }));
 after(() => cleanup.end());
+
+test("the replicas do not run as root", () => assert.notEqual(statSync(`${volume}/.safefile`).uid, 0));
 
 for (const [at, { name, driver }] of clients.entries())
   test(`${name}: the conformance cases pass`, { timeout }, async (t) => {

@@ -35,9 +35,12 @@ final class Place implements AutoCloseable {
 
     /** Writes as another program does. */
     void putOutside(String name, String text) throws IOException {
-        Path file = Path.of(System.getenv("SAFEFILE_TEST_VOLUME"), at(name));
+        Path volume = Path.of(System.getenv("SAFEFILE_TEST_VOLUME"));
+        Path file = volume.resolve(at(name));
         Files.createDirectories(file.getParent());
         Files.writeString(file, text);
+        // The replica runs as the owner of the volume, also when this test runs as root.
+        for (Path at = file; !at.equals(volume); at = at.getParent()) Files.setOwner(at, Files.getOwner(volume));
     }
 
     String text(String name) {
