@@ -9,7 +9,7 @@ export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
     super(dependencies, { jobsMax: dependencies.limits.capturesMax, setting: "capturesMax" });
   }
 
-  protected newRunner(view: CaptureView, isResumed: boolean): CaptureRunner {
-    return new CaptureRunner(this.dependencies, view, isResumed, this.draining.signal);
+  protected newRunner(view: CaptureView): CaptureRunner {
+    return new CaptureRunner(this.dependencies, view, this.draining.signal);
   }
 }

@@ -4,18 +4,6 @@ import { SafeOperationError } from "./safe-operation-error.js";
 /** The replica, its index, its volume or a restore cannot serve the call in its present state. */
 export class RecoveryError extends SafeOperationError {}
 
-export class RestoreError extends RecoveryError {
-  constructor(
-    details: { problem: string; restoreId?: string },
-    status: "NOT_FOUND" | "UNAVAILABLE" | "INVALID_ARGUMENT" | "CANCELLED",
-  ) {
-    super("RECOVERY_RESTORE", status, details.problem, {
-      metadata: details.restoreId ? { restore_id: details.restoreId } : {},
-      ...(status === "NOT_FOUND" ? { resource: { type: "safefile/restore", name: details.restoreId ?? "" } } : {}),
-    });
-  }
-}
-
 export class IndexUnavailableError extends RecoveryError {
   constructor(cause?: unknown) {
     const failure = redisFailureIn(cause);

@@ -5,21 +5,16 @@ import { removeTree } from "../storage/protocol/names.js";
 import { linkOnce, renameOnce } from "../volume/repeats.js";
 import { readWhole } from "../volume/stale-names.js";
 import { type Name, succeeded, type Volume } from "../volume/volume.js";
-import type { JobKind } from "./job.js";
+import type { JobWords } from "./job.js";
 
 const DIGEST_LETTERS = 64;
-
-type Kind = Pick<JobKind<never, unknown>, "noun" | "damaged">;
 
 const directoryOf = (noun: string): string => `${noun.replaceAll(" ", "-")}s`;
 
 export class JobDamagedError extends SafeOperationError {
-  constructor({ noun, damaged }: Kind, name: string) {
-    super(
-      damaged.reason,
-      "DATA_LOSS",
-      `The file ${directoryOf(noun)}/${name} of a ${noun} is damaged or missing. ${damaged.advice}`,
-    );
+  constructor({ noun, reason, kept }: JobWords, name: string) {
+    const what = `The file ${directoryOf(noun)}/${name} of a ${noun} is damaged or missing.`;
+    super(reason, "DATA_LOSS", `${what} ${kept}; start a new ${noun} for the rest.`);
   }
 }
 
@@ -39,7 +34,7 @@ export class JobFiles {
 
   constructor(
     private readonly volume: Volume,
-    private readonly kind: Kind,
+    private readonly kind: JobWords,
   ) {
     this.top = directoryOf(kind.noun);
   }

@@ -1,5 +1,5 @@
 /** What all kinds of jobs keep on the volume. All of it is stored as JSON. */
-import type { SafeOperationError } from "../errors/index.js";
+import { SafeOperationError } from "../errors/index.js";
 import type { IncarnationId } from "../model/operation.js";
 import type { StoredError } from "./stored-error.js";
 
@@ -69,25 +69,30 @@ export interface JobView<Request = JobRequest, Entry extends JobLogEntry = JobLo
 export interface JobKind<Request, Entry> {
   /** Such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`. */
   readonly noun: string;
-  /** The ErrorReason and the advice for a damaged file. */
-  readonly damaged: { readonly reason: string; readonly advice: string };
+  /** The ErrorReason of its errors, and the key of the job's id in their metadata. */
+  readonly reason: string;
+  readonly idKey: string;
+  /** For errors: what stays of a job that cannot go on, how to make one smaller, and where to find ids. */
+  readonly kept: string;
+  readonly smaller: string;
+  readonly whereIds: string;
   /** Entry 0, which is not stored. */
   firstEntry(job: Job<Request>): Entry;
-  notFound(id: string): SafeOperationError;
 }
 
-/** A job that ends its replica, as by using up its memory, must not end one after the other. */
-export const FRUITLESS_MAX = 1;
+export type JobWords = Omit<JobKind<never, unknown>, "firstEntry">;
 
-/** Another runner has written the next entry, so this one has lost the job. */
-export class SupersededError extends Error {}
+export class JobError extends SafeOperationError {
+  constructor(kind: JobWords, id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
+    const resource = { type: `safefile/${kind.noun.replaceAll(" ", "-")}`, name: id };
+    super(kind.reason, status, sentence, {
+      metadata: { [kind.idKey]: id },
+      ...(status === "NOT_FOUND" && { resource }),
+    });
+  }
+}
+
+/** What the first status of every kind has. */
+export const begunBy = (runner: IncarnationId) => ({ entry: 0, runner, takeovers: 0, fruitless: 0 });
 
 export const hasEnded = ({ progress }: JobStatus): boolean => progress.state !== "RUNNING";
-
-/** The change of the status by which `runner` takes a job over. */
-export const takenOver = ({ takeovers, fruitless, isHandedOver }: JobStatus, runner: IncarnationId) => ({
-  runner,
-  takeovers: takeovers + 1,
-  fruitless: fruitless + (isHandedOver ? 0 : 1),
-  isHandedOver: false,
-});

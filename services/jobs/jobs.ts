@@ -7,20 +7,12 @@ import { CallerLimitError, DrainingError, OverloadedError, RequestIdReusedError 
 import { ownedId } from "../model/owned-id.js";
 import { shareOf } from "../model/tally.js";
 import { isMember } from "../storage/journal/members.js";
-import type { Incarnation } from "../storage/protocol/incarnation.js";
-import type { Volume } from "../volume/volume.js";
-import {
-  hasEnded,
-  type Job,
-  type JobLogEntry,
-  type JobRequest,
-  type JobState,
-  type JobView,
-  type Order,
-  SupersededError,
-} from "./job.js";
+import { orFromReserve } from "../volume/spending.js";
+import type { JobsDependencies } from "./dependencies.js";
+import { hasEnded, type Job, JobError, type JobLogEntry, type JobRequest, type JobView, type Order } from "./job.js";
 import { ignoreDamagedJob } from "./job-files.js";
-import type { JobStore } from "./job-store.js";
+import { SupersededError } from "./recorder.js";
+import type { Runner } from "./runner.js";
 
 /** How often a watch looks for entries of another replica. */
 const POLL_MS = 200;
@@ -29,31 +21,9 @@ const EXPIRE_MS = 3_600_000;
 /** Whether the caller may see a job. */
 export type MayFollow<Request = JobRequest> = (request: Request) => boolean;
 
-export interface JobsDependencies<Request, Entry extends JobLogEntry> {
-  readonly volume: Volume;
-  readonly incarnation: Incarnation;
-  readonly jobs: JobStore<Request, Entry>;
-  /** The time by which jobs expire. */
-  readonly time: { readonly nowMs: number };
-  warn(what: string, id: string, error: unknown): void;
-}
-
-/** Runs one job in this replica, from its start or from where its log ends. */
-export interface JobRunner<Request> {
-  readonly job: Job<Request>;
-  /** `next` resolves with the next entry of the log. */
-  readonly recorder: {
-    readonly progress: { readonly state: JobState };
-    readonly next: { readonly promise: Promise<void> };
-  };
-  /** Resolves when the job has ended, and rejects when it has to be taken up again. */
-  run(): Promise<void>;
-  cancel(): void;
-}
-
 /** Starts the jobs of one kind, takes over those of ended replicas, and answers for all of them on the volume. */
 export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry> {
-  protected readonly runners = new Map<string, JobRunner<Request>>();
+  protected readonly runners = new Map<string, Runner<Request, Entry>>();
   protected readonly draining = new AbortController();
   private readonly nextId = monotonicFactory();
   private expiredMs = Number.NEGATIVE_INFINITY;
@@ -67,7 +37,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     setMaxListeners(0, this.draining.signal);
   }
 
-  protected abstract newRunner(view: JobView<Request, Entry>, isResumed: boolean): JobRunner<Request>;
+  protected abstract newRunner(view: JobView<Request, Entry>, isResumed: boolean): Runner<Request, Entry>;
 
   /** Throws if a new job must not start. A repeated request is not checked again. */
   protected async admit(_request: Request): Promise<void> {}
@@ -91,9 +61,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   private get running(): Job<Request>[] {
-    return [...this.runners.values()].flatMap(({ job, recorder }) =>
-      recorder.progress.state === "RUNNING" ? job : [],
-    );
+    return [...this.runners.values()].flatMap(({ job, isEnding }) => (isEnding ? [] : job));
   }
 
   private get noun(): string {
@@ -160,13 +128,13 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (this.active >= jobsMax) throw new OverloadedError({ what, limit: jobsMax });
   }
 
-  private runnerOf(view: JobView<Request, Entry>, isResumed: boolean): JobRunner<Request> {
+  private runnerOf(view: JobView<Request, Entry>, isResumed: boolean): Runner<Request, Entry> {
     const runner = this.newRunner(view, isResumed);
     this.runners.set(view.job.id, runner);
     return runner;
   }
 
-  private async run(runner: JobRunner<Request>): Promise<void> {
+  private async run(runner: Runner<Request, Entry>): Promise<void> {
     const { job } = runner;
     try {
       await runner.run();
@@ -214,7 +182,17 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     const { jobs } = this.parts;
     const job = await jobs.find(id);
     if (job && mayFollow(job.request)) return { job, status: await jobs.status(job) };
-    throw jobs.kind.notFound(id);
+    throw this.notFound(id);
+  }
+
+  private notFound(id: string): JobError {
+    const { kind } = this.parts.jobs;
+    return new JobError(
+      kind,
+      id,
+      "NOT_FOUND",
+      `There is no ${kind.noun} ${id}. Nothing was changed; ${kind.whereIds}.`,
+    );
   }
 
   /** The jobs before the id `before` ("" for all), newest first. */
@@ -236,19 +214,20 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     }
   }
 
+  /** Works also on a full volume, which the job may have filled (I20). */
   async cancel(job: Job<Request>): Promise<void> {
-    await this.parts.jobs.cancel(job);
+    await orFromReserve(() => this.parts.jobs.cancel(job));
     this.runners.get(job.id)?.cancel();
   }
 
-  /** Yields the entries from number `from` on, then new ones, until the job has ended or `signal` is aborted. */
+  /** Yields the entries from number `from` on, then new ones, until the job has ended. Throws UNAVAILABLE after `signal`. */
   async *watch(job: Job<Request>, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
     const { jobs } = this.parts;
     for (let number = from; !signal.aborted; ) {
       const next = this.runners.get(job.id)?.recorder.next.promise;
       const length = await jobs.length(job);
       // The job was removed meanwhile, so no further entry will come.
-      if (length === 0 && !(await jobs.files.has(`jobs/${job.id}/job`))) throw jobs.kind.notFound(job.id);
+      if (length === 0 && !(await jobs.files.has(`jobs/${job.id}/job`))) throw this.notFound(job.id);
       for (; number <= length; number++) {
         const entry = await jobs.entry(job, number);
         yield entry;
@@ -256,6 +235,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
       }
       await Promise.race([sleep(POLL_MS), ...(next ? [next] : [])]);
     }
+    throw new JobError(jobs.kind, job.id, "UNAVAILABLE", `The watch was ended; the ${this.noun} goes on.`);
   }
 
   /** Lets the work under way finish. Another replica takes the jobs over once this one has ended. */

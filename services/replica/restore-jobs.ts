@@ -1,8 +1,7 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
+import { jobLease } from "../jobs/job-lease.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";
-import { endedUnder } from "../locks/client-locks/ended.js";
-import { leaseTrees } from "../locks/leases/tree-lease.js";
 import { recording } from "../monitoring/audit/changes.js";
 import { ManagedPaths } from "../past/managed-paths.js";
 import { Outcomes } from "../read/query/outcomes.js";
@@ -22,7 +21,7 @@ interface RestoreOptions extends JobAccess {
 /** Joins restore jobs to the engine, the policies and the audit trail. */
 export function buildRestores(engine: Engine, config: Config, options: RestoreOptions): Restores {
   const { trail, aborting, log, archives } = options;
-  const { volume, journals, heads, index, leases, revisions, clientLocks } = engine;
+  const { volume, journals, heads, index, revisions, clientLocks } = engine;
   const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
   const submit = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
   return new Restores({
@@ -35,15 +34,9 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     aborting,
     archives,
     submit: (wanted, onBegin) => submit(wanted, onBegin).then(assertPublished),
-    claim: async ({ request: { priority, identity, lockId }, traceId }, tree, signal) => {
-      const lock = lockId && (await clientLocks.using(lockId, tree, identity)).entry;
-      const request = { waitMs: config.lockWaitMs, priority, traceId, signal, lock };
-      return await leaseTrees(leases, [tree], request).catch((error: unknown) => {
-        throw endedUnder(lockId, error, tree);
-      });
-    },
+    claim: (job, tree, signal) => jobLease({ ...engine, limits: config }, job, [tree], signal),
     checkLock: async ({ lockId, path, identity }) => lockId && (await clientLocks.assertLasts(lockId, path, identity)),
-    ...jobRights(options, ofRestore().method),
+    rights: jobRights(options, ofRestore().method),
     warn: (what, restore, error) => log.warn({ restore, err: error }, what),
   });
 }

@@ -104,8 +104,8 @@ export class Comparison {
     const { overwrite } = this.job.request;
     if (overwrite === "never") return "KEPT";
     // A comparison would tell a caller that may only write the target whether it has guessed its content, or its time.
-    const mayRead = this.dependencies.allows(this.job, "read", live.path);
-    if (!mayRead && overwrite === "if-newer") this.dependencies.demand(this.job, "read", live.path);
+    const mayRead = this.dependencies.rights.allows(this.job, "read", live.path);
+    if (!mayRead && overwrite === "if-newer") this.dependencies.rights.demand(this.job, "read", live.path);
     if (!mayRead) return "RESTORED";
     const isSame = await this.isSame(source, live);
     if (isSame) return isSame === true ? "UNCHANGED" : isSame;

@@ -1,4 +1,5 @@
-import type { JobAction, JobRights } from "../jobs/job-rights.js";
+import type { JobsDependencies } from "../jobs/dependencies.js";
+import type { JobAction } from "../jobs/job-rights.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import type { RequestName } from "../model/owned-id.js";
 import type { FilePath } from "../model/path.js";
@@ -8,22 +9,18 @@ import type { PastParts } from "../past/dependencies.js";
 import type { Outcomes } from "../read/query/outcomes.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Heads } from "../storage/protocol/heads.js";
-import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";
-import type { Job } from "./job.js";
+import type { Job, JobLogEntry } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import type { RestoreStore } from "./restore-store.js";
 
 export type { JobAction };
 
 /** What jobs work with. */
-export interface RestoreDependencies extends JobRights, PastParts {
-  readonly incarnation: Incarnation;
+export interface RestoreDependencies extends JobsDependencies<RestoreRequest, JobLogEntry>, PastParts {
   readonly jobs: RestoreStore;
-  /** The time by which jobs expire. */
-  readonly time: { readonly nowMs: number };
   readonly journals: Journals;
   readonly heads: Heads;
   readonly outcomes: Outcomes;
@@ -51,5 +48,4 @@ export interface RestoreDependencies extends JobRights, PastParts {
   claim(job: Job, tree: FilePath | "", signal: AbortSignal): Promise<TreeLease>;
   /** Throws LOCK_LOST if the request names a lock that its caller does not hold. */
   checkLock(request: RestoreRequest): Promise<void>;
-  warn(what: string, id: string, error: unknown): void;
 }

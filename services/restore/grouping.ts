@@ -1,4 +1,5 @@
-import { RestoreError, SafeOperationError } from "../errors/index.js";
+import { SafeOperationError } from "../errors/index.js";
+import { mayPassAfterMs } from "../jobs/obstacles.js";
 import { BATCH } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
@@ -8,7 +9,7 @@ import type { OperationRecord } from "../model/record.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { inGroup } from "./groups.js";
 import { groupIdOf, type Job } from "./job.js";
-import { isInDoubt, mayPassAfterMs, type Restoring } from "./restoring.js";
+import { isInDoubt, type Restoring } from "./restoring.js";
 import { failed, isFileState, type Step, unowned } from "./step.js";
 
 /** How often a group begins again without the path for which it was refused. */
@@ -94,7 +95,7 @@ export class Grouping {
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
     // The job then takes the steps singly, so the report must not count the group as a failure.
-    const giveUp = () => late.abort(new RestoreError({ problem: "A group took too long." }, "CANCELLED"));
+    const giveUp = () => late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A group took too long."));
     const timer = setTimeout(giveUp, waitMs);
     // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
     const onProgress = ({ stage }: LargeProgress) => stage === "execute" && restoring.standing && clearTimeout(timer);

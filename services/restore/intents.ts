@@ -21,8 +21,8 @@ export class Intents {
   ) {}
 
   readonly linkRights: LinkRights = {
-    mayAdminister: () => this.dependencies.allows(this.job, "administer", ""),
-    mayReadAll: (path) => this.dependencies.allows(this.job, "read", path, true),
+    mayAdminister: () => this.dependencies.rights.allows(this.job, "administer", ""),
+    mayReadAll: (path) => this.dependencies.rights.allows(this.job, "read", path, true),
   };
 
   /** Throws PERMISSION_DENIED. A parent directory needs only the right to the path that it is made for. */
@@ -30,11 +30,11 @@ export class Intents {
     const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
     if (!change) return;
-    if (change.from || undo) dependencies.demand(job, "read", change.from ?? serves);
+    if (change.from || undo) dependencies.rights.demand(job, "read", change.from ?? serves);
     const isWrite =
       target !== undefined || archive || (undo && change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory);
-    if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.demand(job, "delete", path);
-    else dependencies.demand(job, isWrite ? "write" : "restore", serves);
+    if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.rights.demand(job, "delete", path);
+    else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
   }
 
   /** The changes that made the sources of steps, as far as they can be read together. */

@@ -1,6 +1,7 @@
 /** A restore job as the volume keeps it. All of it is stored as JSON. */
-import { RestoreError } from "../errors/index.js";
+
 import type * as jobs from "../jobs/job.js";
+import { begunBy } from "../jobs/job.js";
 import type { RestoreRequest } from "./request.js";
 import type { RestoreItem } from "./step.js";
 
@@ -55,22 +56,19 @@ export interface JobLogEntry {
 export const FAILURES_MAX = 100;
 
 export const firstStatus = ({ creator }: Job): JobStatus => ({
-  entry: 0,
-  runner: creator,
-  takeovers: 0,
-  fruitless: 0,
+  ...begunBy(creator),
   failedIn: [],
   progress: { ...NO_COUNTS, state: "RUNNING", currentPath: "", counting: true },
 });
 
 export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
   noun: "restore",
-  damaged: { reason: "RECOVERY_RESTORE", advice: "Restored files stay restored; start a new restore for the rest." },
+  reason: "RECOVERY_RESTORE",
+  idKey: "restore_id",
+  kept: "Restored files stay restored",
+  smaller: "restore smaller trees",
+  whereIds: "use the id that StartRestore returned. Restores are kept for 30 days",
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
-  notFound: (id) => {
-    const problem = `There is no restore ${id}. Nothing was changed; use the id that StartRestore returned. Restores are kept for 30 days.`;
-    return new RestoreError({ problem, restoreId: id }, "NOT_FOUND");
-  },
 };
 
 /** The request ids of a job's changes begin with this. The place of the step or group in the plan follows. */

@@ -23,8 +23,7 @@ type Draft = Omit<RestorePlan, "before">;
 
 /** Makes the plan of one job. Changes nothing. */
 export class Planner {
-  /** How many paths it has looked at. */
-  examined = 0;
+  private examined = 0;
   private readonly intents: Intents;
   private readonly directories: FoundDirectories;
 
@@ -32,6 +31,8 @@ export class Planner {
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly stop: AbortSignal,
+    /** Gets the number of paths that it has looked at. */
+    private readonly onExamined: (count: number) => void,
   ) {
     this.intents = new Intents(dependencies, job);
     this.directories = new FoundDirectories(dependencies.files);
@@ -56,7 +57,7 @@ export class Planner {
   /** A plan tells of each path of its tree, and may be made long after the call. An undo by an id asks for each path. */
   private demandRead(): void {
     const { path, tree, undo } = this.job.request;
-    if (!undo || undo.by === "labels") this.dependencies.demand(this.job, "read", path, tree);
+    if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
   }
 
   private draft(): Promise<Draft> {
@@ -68,7 +69,7 @@ export class Planner {
 
   private readonly onPath = (): void => {
     this.stop.throwIfAborted();
-    this.examined += 1;
+    this.onExamined(++this.examined);
   };
 
   private async ofPoint(): Promise<Draft> {

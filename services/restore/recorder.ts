@@ -1,6 +1,6 @@
-import { SupersededError } from "../jobs/job.js";
-import { FAILURES_MAX, type Job, type JobStatus, type RestoreProgress } from "./job.js";
-import type { RestoreStore } from "./restore-store.js";
+import { Recorder } from "../jobs/recorder.js";
+import { FAILURES_MAX, type JobLogEntry, type JobStatus, type RestoreProgress } from "./job.js";
+import type { RestoreRequest } from "./request.js";
 import { itemOf, type RestoreItem, type Step } from "./step.js";
 
 /** A runner waits for the log when it is this many steps ahead. That bounds what its successor has to find out. */
@@ -17,27 +17,12 @@ const COUNTS = {
   LEFT: "filesLeft",
 } as const;
 
-/** Writes the log of a job for one runner. Watchers see only what is in the log, so their counts never fall. */
-export class Recorder {
-  /** The progress with all steps so far, logged or not. */
-  readonly progress: RestoreProgress;
-  /** Resolves with the next entry. */
-  next = Promise.withResolvers<void>();
-  private done: number[] = [];
-  private items: RestoreItem[] = [];
-  private unlogged = 0;
-  /** Entries are written one after the other, and none after one has failed. */
-  private writing: Promise<void> = Promise.resolve();
+/** Adds to each entry the steps that were done since the one before. */
+export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
+  private readonly done: number[] = [];
+  private readonly items: RestoreItem[] = [];
   private catchingUp: Promise<void> | undefined;
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
-
-  constructor(
-    private readonly jobs: Pick<RestoreStore, "append">,
-    private readonly job: Job,
-    public status: JobStatus,
-  ) {
-    this.progress = { ...status.progress };
-  }
 
   /** Begins to measure the rate, with the steps that are still open. */
   begin(open: readonly Step[]): void {
@@ -45,7 +30,7 @@ export class Recorder {
     this.pace = { startMs: performance.now(), files: 0, bytes: 0, work };
   }
 
-  async add(place: number, step: Step, result: Step): Promise<void> {
+  add(place: number, step: Step, result: Step): void {
     const { progress, pace } = this;
     this.done.push(place);
     if (step.change) {
@@ -59,10 +44,13 @@ export class Recorder {
       progress[COUNTS[result.action]] += 1;
       progress.bytesDone += step.sizeBytes;
     }
-    this.unlogged += 1;
-    // Early, so that the runner need not wait. After a failure every later entry fails, too, and reports it.
-    if (2 * this.unlogged >= UNLOGGED_MAX) this.catchUp().catch(() => undefined);
-    while (this.unlogged >= UNLOGGED_MAX) await this.catchUp();
+  }
+
+  /** Waits while the log is too far behind. */
+  async keepUp(): Promise<void> {
+    // Early, so that the runner need not wait. A failure that lasts shows with a later entry.
+    if (2 * this.done.length >= UNLOGGED_MAX) this.catchUp().catch(() => undefined);
+    while (this.done.length >= UNLOGGED_MAX) await this.catchUp();
   }
 
   /** One entry for all steps that ask meanwhile. With one for each, the log would get many that are nearly empty. */
@@ -73,26 +61,24 @@ export class Recorder {
     return this.catchingUp;
   }
 
-  /** Logs what is new, together with a change of the status. Throws SupersededError. */
-  flush(change?: Partial<JobStatus>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
-    this.writing = this.writing.then(() => this.write(change, ofProgress));
-    return this.writing;
+  protected override hasNews(): boolean {
+    return this.done.length > 0 || this.progress.filesExamined !== this.status.progress.filesExamined;
   }
 
-  private async write(change?: Partial<JobStatus>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
+  /** Only a step takes the job further: each runner examines the files anew. */
+  protected override entryOf(status: JobStatus): JobLogEntry {
     const { done, items, status: before } = this;
-    if (!change && done.length === 0 && this.progress.filesExamined === before.progress.filesExamined) return;
-    [this.done, this.items] = [[], []];
-    const progress = { ...Object.assign(this.progress, this.rates(), ofProgress) };
-    const entry = before.entry + 1;
+    const progress = { ...status.progress, ...this.rates(), ...(status.endTimeMs && { remainingMs: undefined }) };
     const hasFailures = before.progress.filesFailed < Math.min(progress.filesFailed, FAILURES_MAX);
-    const failedIn = hasFailures ? [...before.failedIn, entry] : before.failedIn;
-    const status = { ...before, ...(done.length > 0 && { fruitless: 0 }), ...change, entry, progress, failedIn };
-    if (!(await this.jobs.append(this.job, { status, done, items }))) throw new SupersededError();
-    this.status = status;
-    this.unlogged -= done.length;
-    this.next.resolve();
-    this.next = Promise.withResolvers<void>();
+    const failedIn = hasFailures ? [...before.failedIn, status.entry] : before.failedIn;
+    const fruitless = done.length > 0 ? 0 : status.fruitless;
+    return { status: { ...status, progress, failedIn, fruitless }, done: [...done], items: [...items] };
+  }
+
+  protected override logged(entry: JobLogEntry): void {
+    this.done.splice(0, entry.done.length);
+    this.items.splice(0, entry.items.length);
+    super.logged(entry);
   }
 
   private rates(): Partial<RestoreProgress> {

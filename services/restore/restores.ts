@@ -7,7 +7,7 @@ import { checkPath, isKnown, recordOf } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Job, JobLogEntry, JobStatus, JobView } from "./job.js";
 import type { RestoreRequest } from "./request.js";
-import { Runner } from "./runner.js";
+import { RestoreRunner } from "./runner.js";
 import type { RestoreItem } from "./step.js";
 
 /** The jobs that restore, undo and import. */
@@ -42,10 +42,10 @@ export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
     return this.dependencies.jobs.failures(job, status);
   }
 
-  protected newRunner(view: JobView, isResumed: boolean): Runner {
+  protected newRunner(view: JobView, isResumed: boolean): RestoreRunner {
     // Jobs leave most operations of a replica to its callers.
     const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / this.runners.size);
-    return new Runner(this.dependencies, view, isResumed, this.draining.signal, share);
+    return new RestoreRunner(this.dependencies, view, isResumed, this.draining.signal, share);
   }
 
   protected override admit(request: RestoreRequest): Promise<void> {

@@ -1,11 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import {
-  BackupStorageError,
-  LockEndedError,
-  LockSupersededError,
-  OlderReplicaError,
-  SafeOperationError,
-} from "../errors/index.js";
+import { SafeOperationError } from "../errors/index.js";
+import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
@@ -186,10 +181,6 @@ export class Restoring {
   }
 }
 
-/** Whether the caller's lock has ended, under which the job acts. The job then ends, too. */
-export const isLockOver = (error: unknown): boolean =>
-  error instanceof LockEndedError || error instanceof LockSupersededError;
-
 const isConflict = (error: unknown): error is SafeOperationError =>
   error instanceof SafeOperationError && CONFLICTS.includes(error.reason);
 export const isInDoubt = (error: unknown): boolean =>
@@ -199,14 +190,3 @@ export const doneBy = (step: Step, record: OperationRecord | undefined): Step =>
   ...step,
   revision: (record && changeOf(record, step.path))?.revision ?? 0,
 });
-
-/**
- * How long to wait before the change is repeated; undefined for a final refusal. A failed backup counts as final,
- * because its usual cause is that the stored object is gone. So does an older replica: each link would hold up the job.
- */
-export const mayPassAfterMs = (error: unknown): number | undefined =>
-  error instanceof SafeOperationError &&
-  !(error instanceof BackupStorageError || error instanceof OlderReplicaError) &&
-  !isLockOver(error)
-    ? error.facts.retryAfterMs
-    : undefined;

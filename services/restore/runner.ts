@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
-import { RestoreError, SnapshotNotFoundError } from "../errors/index.js";
-import { FRUITLESS_MAX, takenOver } from "../jobs/job.js";
+import { SnapshotNotFoundError } from "../errors/index.js";
 import { JobDamagedError } from "../jobs/job-files.js";
+import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
+import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { BATCH } from "../model/batches.js";
 import { allOf, eachOf } from "../model/each.js";
@@ -11,37 +11,30 @@ import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { Grouping, revisionsBy } from "./grouping.js";
 import { GROUP_STEPS_MAX, type Placed } from "./groups.js";
-import { groupIdOf, type Job, type JobView, type RestoreState, requestIdOf } from "./job.js";
+import { groupIdOf, type JobLogEntry, type JobView, type RestoreState, requestIdOf } from "./job.js";
 import { Planner } from "./plan.js";
-import { Recorder, UNLOGGED_MAX } from "./recorder.js";
-import { doneBy, isLockOver, mayPassAfterMs, Restoring } from "./restoring.js";
-import { type RestorePlan, type Step, storedError } from "./step.js";
+import { RestoreRecorder, UNLOGGED_MAX } from "./recorder.js";
+import type { RestoreRequest } from "./request.js";
+import { doneBy, Restoring } from "./restoring.js";
+import type { RestorePlan, Step } from "./step.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
-/** The time between two entries. It grows by a millisecond with each, so that a long job does not make too many files. */
-const TICK_MS = 200;
-const TICK_MS_MAX = 2_000;
 /** How many small files count as one for `restoreParallel`. */
 const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
 
 /**
- * Runs one job in this replica, from its start or from where its log ends:
+ * The work of a restore:
  *
- *     take over   an entry names this incarnation; only one replica can write it
  *     plan        the plan is stored, and an entry names it; or it is read, and what the last runner did is logged
  *     carry out   group by group and wave by wave; entries log the steps that are done
- *     end         an entry has the final state
  *
- * A run that ends earlier leaves the job to `Restores.look`, in this replica or another one.
+ * It makes one attempt. After an obstacle a new runner takes it up, which finds out what this one has done.
  */
-export class Runner {
-  readonly job: Job;
-  readonly recorder: Recorder;
-  private readonly cancelled = new AbortController();
-  /** Aborted when no further step may begin. */
-  private readonly stop: AbortSignal;
-  private readonly broken = new AbortController();
+export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
+  declare readonly recorder: RestoreRecorder;
+  /** Watchers get each file soon after its change. */
+  protected override readonly entryMsMax = 2_000;
   private readonly planner: Planner;
   private plan: RestorePlan | undefined;
   /** The steps that are not done, by their place in the plan and in its order. */
@@ -51,118 +44,51 @@ export class Runner {
     private readonly dependencies: RestoreDependencies,
     { job, status }: JobView,
     private readonly isResumed: boolean,
-    private readonly draining: AbortSignal,
+    draining: AbortSignal,
     /** How many operations the job may have under way now. */
     private readonly share: () => number,
   ) {
-    this.job = job;
-    this.recorder = new Recorder(dependencies.jobs, job, status);
-    this.stop = AbortSignal.any([draining, this.cancelled.signal, this.broken.signal]);
-    this.planner = new Planner(dependencies, job, this.stop);
+    super(dependencies, new RestoreRecorder(dependencies.jobs, job, status), draining);
+    const { progress } = this.recorder;
+    this.planner = new Planner(dependencies, job, this.stop, (examined) => {
+      progress.filesExamined = Math.max(progress.filesExamined, examined);
+    });
   }
 
-  cancel(): void {
-    this.cancelled.abort(new RestoreError({ problem: "The restore was cancelled." }, "CANCELLED"));
-  }
-
-  /** Resolves when the job has ended, and rejects when it has to be taken up again. */
-  async run(): Promise<void> {
-    const { recorder } = this;
-    if (this.isResumed) await this.takeOver();
-    const over = new AbortController();
-    const ticking = this.tick(over.signal);
-    // At once, since the changes under way may outlast the drain. A failure shows with the next entry.
-    const handOver = () => void recorder.flush({ isHandedOver: true }).catch(() => undefined);
-    if (this.draining.aborted) handOver();
-    else this.draining.addEventListener("abort", handOver, { signal: over.signal });
-    let state: RestoreState;
-    let failure: unknown;
-    try {
-      await this.work();
-      state = recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
-    } catch (error) {
-      failure = error;
-      state = await this.stateAfter(error);
-    } finally {
-      over.abort();
-      await ticking;
-    }
-    // Before callers see the end. `Restores` repeats it until it works.
-    await this.dependencies.history.release(this.job.id).catch(() => undefined);
-    const error = state === "FAILED" ? storedError(failure) : undefined;
-    await recorder.flush(
-      { endTimeMs: Date.now(), error },
-      { state, counting: false, currentPath: "", remainingMs: undefined },
-    );
-    if (error) this.dependencies.warn("a restore failed", this.job.id, failure);
-  }
-
-  private async takeOver(): Promise<void> {
-    const { status } = this.recorder;
-    const { id } = this.dependencies.incarnation;
-    if (status.runner !== id) await this.recorder.flush(takenOver(status, id));
-    if (await this.dependencies.jobs.isCancelled(this.job)) this.cancel();
-  }
-
-  /** The state in which `error` ends the job. Throws it when the job can go on later. */
-  private async stateAfter(error: unknown): Promise<RestoreState> {
-    const { plan, fruitless } = this.recorder.status;
-    if (error instanceof JobDamagedError || fruitless > FRUITLESS_MAX) return "FAILED";
-    if (this.cancelled.signal.aborted && (this.plan || !plan)) {
-      await this.reconcile();
-      await this.fillCleared(this.job.request.lockId).catch((cause: unknown) =>
-        isLockOver(cause) ? this.fillCleared(undefined) : Promise.reject(cause),
-      );
-      return "CANCELLED";
-    }
-    if (isLockOver(error)) {
-      await this.reconcile();
-      await this.fillCleared(undefined);
-      return "FAILED";
-    }
-    // The caller of a job that has just begun hears of an obstacle at once. A job that was under way outlasts it.
-    const mayPass = plan !== undefined || (this.isResumed && mayPassAfterMs(error) !== undefined);
-    if (!mayPass && !this.stop.aborted) return "FAILED";
-    await this.recorder.flush();
-    throw error;
-  }
-
-  private async tick(over: AbortSignal): Promise<void> {
-    const { recorder } = this;
-    try {
-      for (;;) {
-        await sleep(Math.min(TICK_MS + recorder.status.entry, TICK_MS_MAX), undefined, { signal: over });
-        if (await this.dependencies.jobs.isCancelled(this.job)) this.cancel();
-        recorder.progress.filesExamined = this.examined;
-        await recorder.flush();
-      }
-    } catch (error) {
-      if (!over.aborted) this.broken.abort(error);
-    }
-  }
-
-  private get examined(): number {
-    return Math.max(this.recorder.progress.filesExamined, this.planner.examined);
-  }
-
-  private async work(): Promise<void> {
+  protected async attempt() {
     const { dependencies, job, recorder } = this;
-    if (recorder.status.fruitless > FRUITLESS_MAX) {
-      const problem =
-        "Two replicas in a row died before they got further with this restore, so it may be the cause. Restored files stay restored; see their logs, and restore smaller trees.";
-      throw new RestoreError({ problem, restoreId: job.id }, "UNAVAILABLE");
-    }
     if (recorder.status.plan) await this.readPlan();
     this.stop.throwIfAborted();
+    await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
     const { after } = this.plan ?? (await this.makePlan());
-    if (job.request.dryRun) {
-      for (const [place, step] of this.open) await this.note(place, step, step);
-      return;
+    if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
+    else {
+      await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
+      await dateDirectories(dependencies, after);
     }
-    await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
-    await dateDirectories(dependencies, after);
+    return recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
+  }
+
+  protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
+    const { plan, fruitless } = this.recorder.status;
+    if (error instanceof JobDamagedError || fruitless > FRUITLESS_MAX) return "FAILED";
+    if (state === "CANCELLED" ? this.plan || !plan : isLockOver(error)) {
+      await this.reconcile();
+      await this.fillCleared(isLockOver(error) ? undefined : this.job.request.lockId).catch((cause: unknown) =>
+        isLockOver(cause) ? this.fillCleared(undefined) : Promise.reject(cause),
+      );
+      return state;
+    }
+    // The caller of a job that has just begun hears of an obstacle at once. A job that was under way outlasts it.
+    return plan || (this.isResumed && mayPassAfterMs(error) !== undefined) ? "RUNNING" : "FAILED";
+  }
+
+  protected async summary(): Promise<Summary<JobLogEntry>> {
+    // Before callers see the end. `Restores` repeats it until it works.
+    await this.dependencies.history.release(this.job.id).catch(() => undefined);
+    return { progress: { currentPath: "" } };
   }
 
   /** Without the hold, a file fails if retention removes its revision meanwhile. That is no reason to restore none. */
@@ -189,7 +115,7 @@ export class Runner {
     const plan = await this.planner.run();
     const items = plan.steps.filter(({ serves }) => !serves);
     const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const totals = { counting: false, filesTotal: items.length, bytesTotal, filesExamined: this.examined };
+    const totals = { counting: false, filesTotal: items.length, bytesTotal };
     await this.recorder.flush({ plan: await this.dependencies.jobs.writePlan(this.job, plan) }, totals);
     this.open = new Map(plan.steps.entries());
     this.plan = plan;
@@ -207,7 +133,7 @@ export class Runner {
   }
 
   /**
-   * Logs the steps that committed without reaching the log. Steps begin in order, except within a group, so they are among
+   * Closes the steps that committed without reaching the log. Steps begin in order, except within a group, so they are among
    * the first open ones.
    */
   private async reconcile(): Promise<void> {
@@ -228,17 +154,17 @@ export class Runner {
     await eachOf(first, BATCH, async ([place, step]) => {
       if (!step.change) return;
       const revision = byGroups.get(step.group)?.get(step.path);
-      if (revision !== undefined) return await this.note(place, step, { ...step, revision });
+      if (revision !== undefined) return this.close(place, step, { ...step, revision });
       // A step with a damaged record stays open, and fails by itself.
       const request = { identity, requestId: requestIdOf(job, place) };
       const record = await dependencies.outcomes.find(request, step.path).catch(unlessPassing);
-      if (record) await this.note(place, step, doneBy(step, record));
+      if (record) this.close(place, step, doneBy(step, record));
     });
   }
 
   private async carryOut(restoring: Restoring): Promise<void> {
     // A drain lets the changes under way finish.
-    const signal = AbortSignal.any([this.dependencies.aborting, this.cancelled.signal]);
+    const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
     const grouping = new Grouping(this.dependencies, this.job, restoring);
     this.recorder.begin([...this.open.values()]);
     const partOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `group ${step.group}`);
@@ -285,12 +211,18 @@ export class Runner {
       true,
     );
     for (const [place, step] of this.open)
-      if (cleared.has(step.path)) await this.note(place, step, await restoring.carryOut(step, place, this.draining));
+      if (cleared.has(step.path)) this.close(place, step, await restoring.carryOut(step, place, this.draining));
   }
 
   private note(place: number, step: Step, result: Step): Promise<void> {
+    this.close(place, step, result);
+    return this.recorder.keepUp();
+  }
+
+  /** Does not wait for the log, so a job winds down also where only its last entry finds room. */
+  private close(place: number, step: Step, result: Step): void {
     this.open.delete(place);
-    return this.recorder.add(place, step, result);
+    this.recorder.add(place, step, result);
   }
 }
 

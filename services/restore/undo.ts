@@ -76,7 +76,7 @@ export class Undo {
   /** Globs and counts never meet a path that the caller may not read: they would let it guess the name. */
   private async *selected(paths: Iterable<FilePath> | AsyncIterable<FilePath>, onPath: () => void) {
     for await (const path of paths) {
-      if (!this.dependencies.allows(this.job, "read", path)) {
+      if (!this.dependencies.rights.allows(this.job, "read", path)) {
         this.hidden.push(path);
         continue;
       }
@@ -89,10 +89,10 @@ export class Undo {
   private hiddenSteps(): Step[] {
     const { dependencies, job } = this;
     const { path: top, tree, identity } = job.request;
-    if (this.hidden.length === 0 || dependencies.allows(job, "read", top, tree)) return [];
+    if (this.hidden.length === 0 || dependencies.rights.allows(job, "read", top, tree)) return [];
     for (const path of this.hidden.filter((each) => isWithin(each, top)))
       try {
-        dependencies.demand(job, "read", path);
+        dependencies.rights.demand(job, "read", path);
       } catch {
         // The audit trail has the path now, and the caller must not get it.
       }
@@ -139,7 +139,7 @@ export class Undo {
     const paths = new Set<FilePath>();
     for (const operation of new Set(found.flatMap(({ ends }) => ends.map((end) => end.operation))))
       for (const path of await this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown)))
-        if (dependencies.allows(job, "read", path)) paths.add(path);
+        if (dependencies.rights.allows(job, "read", path)) paths.add(path);
     for (const { path } of found) paths.delete(path);
     return await collected(inBatches(paths, (path) => this.pathOf(path, false)));
   }
@@ -148,7 +148,7 @@ export class Undo {
   private async movesBack(earlier: readonly Step[], found: readonly UndoPath[]): Promise<Move[]> {
     const planned = new Map(found.map(({ path, steps }) => [path, steps]));
     const endAt = async (path: FilePath): Promise<Move["source"]> => {
-      if (!this.dependencies.allows(this.job, "read", path)) return undefined;
+      if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
       if (planned.get(path)?.[0]?.change) return { path, fate: "taken back" };
       return { path, fate: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
     };

@@ -3,9 +3,9 @@ import { appendFile, chmod, readdir, readFile, writeFile } from "node:fs/promise
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { isReason, OverwritePolicy, RecoveryService, RestoreState } from "@safefile/client";
-import { SupersededError } from "../../services/jobs/job.js";
 import { KEPT_MS } from "../../services/jobs/job-store.js";
-import { Recorder } from "../../services/restore/recorder.js";
+import { SupersededError } from "../../services/jobs/recorder.js";
+import { RestoreRecorder } from "../../services/restore/recorder.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -168,7 +168,7 @@ test("only one runner writes an entry, and jobs are removed 30 days after their 
   const job = await jobs.find(ids[0] as string);
   assert.ok(job);
   const status = await jobs.status(job);
-  const [one, other] = [new Recorder(jobs, job, status), new Recorder(jobs, job, status)];
+  const [one, other] = [new RestoreRecorder(jobs, job, status), new RestoreRecorder(jobs, job, status)];
   await one.flush({ takeovers: 1 });
   await assert.rejects(other.flush({ takeovers: 2 }), SupersededError);
   assert.equal((await jobs.status(job)).takeovers, 1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chmod, readFile, stat } from "node:fs/promises";
 import { test } from "node:test";
 import { OlderReplicaError } from "../../services/errors/index.js";
-import { mayPassAfterMs } from "../../services/restore/restoring.js";
+import { mayPassAfterMs } from "../../services/jobs/obstacles.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SupersededError } from "../../services/jobs/job.js";
+import { SupersededError } from "../../services/jobs/recorder.js";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
 import { firstStatus, type Job, type JobLogEntry } from "../../services/restore/job.js";
-import { Recorder, UNLOGGED_MAX } from "../../services/restore/recorder.js";
+import { RestoreRecorder, UNLOGGED_MAX } from "../../services/restore/recorder.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { PosixVolume } from "../../services/volume/posix.js";
@@ -42,10 +42,11 @@ function pacedLog(turns: number) {
 for (const turns of [1, 20, UNLOGGED_MAX]) {
   test(`a runner stays a bounded number of steps ahead and writes few entries, if one takes ${turns} turns`, async () => {
     const log = pacedLog(turns);
-    const recorder = new Recorder(log, JOB, firstStatus(JOB));
+    const recorder = new RestoreRecorder(log, JOB, firstStatus(JOB));
     await eachOf(PLACES, PARALLEL, async (place) => {
       await nextTurn();
-      await recorder.add(place, STEP, STEP);
+      recorder.add(place, STEP, STEP);
+      await recorder.keepUp();
       assert.ok(recorder.progress.filesDone - recorder.status.progress.filesDone < UNLOGGED_MAX + PARALLEL);
     });
     await recorder.flush();
@@ -59,11 +60,30 @@ for (const turns of [1, 20, UNLOGGED_MAX]) {
 
 test("a runner whose entry another one has written is stopped before it is too far ahead", async (t) => {
   const jobs = await storeOf(Cleanup.of(t));
-  await new Recorder(jobs, JOB, firstStatus(JOB)).flush({ takeovers: 1 });
-  const recorder = new Recorder(jobs, JOB, firstStatus(JOB));
+  await new RestoreRecorder(jobs, JOB, firstStatus(JOB)).flush({ takeovers: 1 });
+  const recorder = new RestoreRecorder(jobs, JOB, firstStatus(JOB));
   await assert.rejects(
-    eachOf(PLACES, 1, (place) => recorder.add(place, STEP, STEP)),
+    eachOf(PLACES, 1, (place) => {
+      recorder.add(place, STEP, STEP);
+      return recorder.keepUp();
+    }),
     SupersededError,
   );
   assert.equal(recorder.progress.filesDone, UNLOGGED_MAX);
+});
+
+test("the steps of an entry that could not be written go into the next one", async () => {
+  const log = pacedLog(1);
+  let failures = 1;
+  const append: typeof log.append = (...args) =>
+    failures-- > 0 ? Promise.reject(new Error("full")) : log.append(...args);
+  const recorder = new RestoreRecorder({ append }, JOB, firstStatus(JOB));
+  recorder.add(0, STEP, STEP);
+  await assert.rejects(recorder.flush({}, { state: "SUCCEEDED" }), /full/);
+  recorder.add(1, STEP, STEP);
+  await recorder.flush();
+  assert.deepEqual(
+    log.entries.map(({ done, items, status }) => [done, items.length, status.entry, status.progress.state]),
+    [[[0, 1], 2, 1, "RUNNING"]],
+  );
 });

@@ -1,5 +1,4 @@
 import { hasEnded } from "../../jobs/job.js";
-import { orFromReserve } from "../../volume/spending.js";
 import type { CaptureDependencies, CaptureHandler } from "./dependencies.js";
 import { captureFollowedBy, toCapture } from "./messages.js";
 
@@ -11,6 +10,6 @@ export const cancelCapture =
     const { path, isScheduled } = view.job.request;
     audit?.concerns([path]);
     if (isScheduled) rights.admitNeeds([{ action: "administer", path: "", field: "volume", extent: "path" }], {});
-    if (!hasEnded(view.status)) await orFromReserve(() => jobs.cancel(view.job));
+    if (!hasEnded(view.status)) await jobs.cancel(view.job);
     return { capture: toCapture(mutations.volumeName, view, rights) };
   };

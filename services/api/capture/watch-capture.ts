@@ -1,4 +1,3 @@
-import { CaptureJobError } from "../../capture/job.js";
 import { hasEnded } from "../../jobs/job.js";
 import type { CaptureDependencies, CaptureHandler } from "./dependencies.js";
 import { captureFollowedBy, toCapture } from "./messages.js";
@@ -13,6 +12,4 @@ export const watchCapture = ({ mutations, jobs }: CaptureDependencies): CaptureH
     if (hasEnded(view.status)) return;
     for await (const { status } of jobs.watch(job, view.status.entry + 1, signal))
       yield { capture: toCapture(mutations.volumeName, { job, status }, rights) };
-    if (signal.aborted)
-      throw new CaptureJobError(captureId, "UNAVAILABLE", "The watch was ended; the capture goes on.");
   };

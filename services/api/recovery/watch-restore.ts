@@ -1,6 +1,5 @@
 import { create } from "@bufbuild/protobuf";
 import { type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
-import { RestoreError } from "../../errors/index.js";
 import { hasEnded, type JobLogEntry } from "../../restore/job.js";
 import { refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";
@@ -22,8 +21,6 @@ export const watchRestore = ({ restores }: RecoveryDependencies): RecoveryHandle
       refuse("cursor", "must come from an event of this restore");
     for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
       yield* eventsOf(entry, rights).filter((event) => Number(event.cursor) > after);
-    if (context.signal.aborted)
-      throw new RestoreError({ problem: "The watch was ended; the restore goes on.", restoreId }, "UNAVAILABLE");
   };
 
 function eventsOf({ status, items }: JobLogEntry, rights: Rights): WatchRestoreResponse[] {

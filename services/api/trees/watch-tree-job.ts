@@ -1,5 +1,5 @@
 import { hasEnded } from "../../jobs/job.js";
-import { TreeJobError, treesOf } from "../../trees/jobs/job.js";
+import { treesOf } from "../../trees/jobs/job.js";
 import { followedBy } from "../recovery/messages.js";
 import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
 import { toTreeJob } from "./messages.js";
@@ -15,5 +15,4 @@ export const watchTreeJob = ({ mutations, jobs }: TreeServiceDependencies): Tree
     // An entry that announces a batch has nothing new for a caller.
     for await (const { status } of jobs.watch(job, view.status.entry + 1, signal))
       if (!status.pending) yield { job: toTreeJob(mutations.volumeName, { job, status }, rights) };
-    if (signal.aborted) throw new TreeJobError(jobId, "UNAVAILABLE", "The watch was ended; the job goes on.");
   };

@@ -1,6 +1,7 @@
 /** A tree job as the volume keeps it. All of it is stored as JSON. */
-import { SafeOperationError } from "../../errors/index.js";
+
 import type * as jobs from "../../jobs/job.js";
+import { begunBy } from "../../jobs/job.js";
 import type { JobAction } from "../../jobs/job-rights.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -51,29 +52,17 @@ export function rightsOf({ action, path, target }: TreeWork): [JobAction, FilePa
   return action === "copy" ? copy : [...copy, ["delete", path]];
 }
 
-export class TreeJobError extends SafeOperationError {
-  constructor(id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
-    const resource = status === "NOT_FOUND" && { resource: { type: "safefile/tree-job", name: id } };
-    super("TREE_JOB", status, sentence, { metadata: { job_id: id }, ...resource });
-  }
-}
-
 export const TREE_JOBS: jobs.JobKind<TreeJobRequest, TreeJobEntry> = {
   noun: "tree job",
-  damaged: { reason: "TREE_JOB", advice: "Its committed batches stay; start a new job for the rest." },
+  reason: "TREE_JOB",
+  idKey: "job_id",
+  kept: "Its committed batches stay",
+  smaller: "lower treeBatchEntriesMax",
+  whereIds: "use an id from `safefile tree-jobs`. Jobs are kept for 30 days",
   firstEntry: ({ creator }) => ({
     status: {
-      entry: 0,
-      runner: creator,
-      takeovers: 0,
-      fruitless: 0,
+      ...begunBy(creator),
       progress: { state: "RUNNING", counting: true, entriesTotal: 0, entriesDone: 0, batchesDone: 0 },
     },
   }),
-  notFound: (id) =>
-    new TreeJobError(
-      id,
-      "NOT_FOUND",
-      `There is no tree job ${id}. Nothing was changed; use an id from \`safefile tree-jobs\`. Jobs are kept for 30 days.`,
-    ),
 };

@@ -4,9 +4,9 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AdminService, SafefileClient, TreeJobState } from "@safefile/client";
-import { SupersededError } from "../../../services/jobs/job.js";
 import { jobRights } from "../../../services/jobs/job-rights.js";
 import { JobStore } from "../../../services/jobs/job-store.js";
+import { SupersededError } from "../../../services/jobs/recorder.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { TREE_JOBS, type TreeJobEntry, type TreeWork } from "../../../services/trees/jobs/job.js";
 import { TreeJobRunner } from "../../../services/trees/jobs/runner.js";
@@ -96,9 +96,9 @@ permit (principal in Safefile::Group::"admins", action, resource);
 permit (principal in Safefile::Group::"team", action, resource in Safefile::Path::"top");
 forbid (principal, action == Safefile::Action::"delete", resource in Safefile::Path::"top/kept/in");`;
 
-test("a job survives a kill, is its caller's alone, and goes on by merge after a cancellation", async (t) => {
+test("a job keeps to the rights of its caller, and goes on by merge after a cancellation", async (t) => {
   const cleanup = Cleanup.of(t);
-  const site = await Guarded.prepare(cleanup, RULES, { root: ["admins"], amy: ["team"], bob: ["team"] });
+  const site = await Guarded.prepare(cleanup, RULES, { root: ["admins"], amy: ["team"] });
   const start = () => site.start({ heartbeatMs: 200, leaseMs: 4_000, treeBatchEntriesMax: 3 });
   const as = (token: string, { address }: Replica) => {
     const client = new SafefileClient({ address, token, deadlineMs: 120_000 });
@@ -106,29 +106,24 @@ test("a job survives a kill, is its caller's alone, and goes on by merge after a
     return client;
   };
   // No batch gets to the end of a file of this size.
-  shell(site.volume, "mkdir -p top/a top/kept; cd top/a; for n in {1..9}; do echo $n > $n; done; truncate -s 1T 4 7");
+  shell(site.volume, "mkdir -p top/a top/kept; cd top/a; for n in {1..9}; do echo $n > $n; done; truncate -s 1T 7");
   const shrink = (name: string) => shell(site.volume, `echo ${name} > top/a/${name}`);
   const move = { action: "move", path: "top/a", target: "top/b" } as const;
-  const [first, second] = [await start(), await start()];
-  const amy = as("amy", second);
+  const replica = await start();
+  const amy = as("amy", replica);
   await assert.rejects(amy.treeJobs.start({ action: "remove", path: "top/kept" }), { reason: "PERMISSION_DENIED" });
   await assert.rejects(amy.treeJobs.start({ ...move, target: "other" }), { reason: "PERMISSION_DENIED" });
-  const { jobId } = await as("amy", first).treeJobs.start(move);
+  const { jobId } = await amy.treeJobs.start(move);
   const hasDone = (count: bigint) => until(async () => (await amy.treeJobs.get(jobId)).progress?.entriesDone === count);
-  await hasDone(2n);
-  await first.kill();
-  shrink("4");
   await hasDone(5n);
-  await assert.rejects(as("bob", second).treeJobs.cancel(jobId), { reason: "TREE_JOB" });
-  assert.deepEqual(await collect(as("bob", second).treeJobs.list()), []);
   await amy.treeJobs.cancel(jobId);
   shrink("7");
-  const { progress, takeovers } = (await collect(amy.treeJobs.watch(jobId))).at(-1)!;
-  assert.deepEqual([progress?.state, progress?.entriesDone, takeovers], [TreeJobState.CANCELLED, 5n, 1]);
+  const { progress } = (await collect(amy.treeJobs.watch(jobId))).at(-1)!;
+  assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.CANCELLED, 5n]);
   assert.equal((await amy.treeJobs.run({ ...move, merge: true })).progress?.entriesDone, 5n);
   const files = Object.fromEntries(Array.from({ length: 9 }, (_, at) => [at + 1, `${at + 1}\n`]));
   assert.deepEqual([await shown(site.volume, "top/b"), existsSync(`${site.volume}/top/a`)], [files, false]);
   const filter = { identity: "token:amy", method: "StartTreeJob" };
-  const { events } = await as("root", second).call(AdminService.method.listAuditEvents, filter);
+  const { events } = await as("root", replica).call(AdminService.method.listAuditEvents, filter);
   assert(events.some(({ paths, operationId }) => operationId && paths.includes("top/b/9")));
 });

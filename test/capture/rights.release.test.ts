@@ -1,4 +1,4 @@
-/** Captures that outlast their replicas, and who may see and stop them. */
+/** Who may see and stop captures. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, test } from "node:test";
@@ -50,23 +50,6 @@ before(async () => {
   survivor = await start();
 });
 
-for (const how of ["kill", "stop"] as const)
-  test(`another replica finishes a capture after a ${how}, and no file gets a second revision`, async () => {
-    const tree = `top/${how}`;
-    // No capture gets to the end of the last file while it has this size.
-    shell(`mkdir -p ${tree}; cd ${tree}; for n in {1..50}; do echo $n > file$n; done; truncate -s 1T huge`);
-    const [doomed, amy] = [await start(), as("amy")];
-    const { captureId } = await as("amy", doomed).captures.start(tree, { requestId: how });
-    await until(async () => (await amy.stat(`${tree}/file1`)).revision === 1n);
-    await doomed[how]();
-    shell(`truncate -s 1 ${tree}/huge`);
-    assert.equal((await amy.captures.start(tree, { requestId: how })).captureId, captureId);
-    const { progress, takeovers, incarnation } = await ended(captureId);
-    assert.deepEqual([progress?.state, takeovers, incarnation], [CaptureState.SUCCEEDED, 1, survivor.incarnation]);
-    const revisions = (await collect(amy.list(tree))).map(({ revision }) => revision);
-    assert.deepEqual(revisions, Array(51).fill(1n));
-  });
-
 test("a capture is its caller's, and is cancelled through any replica", async () => {
   const [other] = await Promise.all([start(), lockedTree("top/locked")]);
   const { captureId } = await as("amy", other).captures.start("top/locked");
@@ -84,13 +67,14 @@ test("a capture is its caller's, and is cancelled through any replica", async ()
 });
 
 test("a reader sees status and schedules, and neither captures nor schedules", async () => {
+  shell("mkdir top/scheduled");
   const [reader, root] = [as("reader"), as("root")];
   assert.equal((await collect(reader.captures.status("top"))).at(-1)?.event.case, "summary");
   await assert.rejects(collect(reader.captures.status("")), refusal("PERMISSION_DENIED"));
   await assert.rejects(reader.captures.start("top"), refusal("PERMISSION_DENIED"));
   await assert.rejects(as("amy").captures.schedule("top", HOUR_MS), refusal("PERMISSION_DENIED"));
 
-  await root.captures.schedule("top/kill", HOUR_MS);
+  await root.captures.schedule("top/scheduled", HOUR_MS);
   const last = async () => (await reader.captures.schedules())[0]?.lastCapture;
   await until(async () => (await last())?.progress?.state === CaptureState.SUCCEEDED);
   const { captureId } = (await last())!;
@@ -101,9 +85,9 @@ test("a reader sees status and schedules, and neither captures nor schedules", a
   const { events: audited } = await root.call(AdminService.method.listAuditEvents, filter);
   assert.deepEqual(
     audited.map(({ paths, note }) => [paths, note]),
-    [[["top/kill"], `by schedule, as job ${captureId}`]],
+    [[["top/scheduled"], `by schedule, as job ${captureId}`]],
   );
-  await root.captures.unschedule("top/kill");
+  await root.captures.unschedule("top/scheduled");
 });
 
 test("a capture ends when its caller loses the right to it", async () => {

@@ -15,6 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isReason, RestoreAction, SafefileClient } from "@safefile/client";
 import { eachOf } from "../../services/model/each.js";
+import { RESTORES } from "../jobs/kinds.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { Replica } from "../support/replica.js";
 import { Guarded } from "../system/guarded.js";
@@ -144,40 +145,10 @@ test(`${FILES} real files go back beside writers and through three kills, and th
   await assertTree(at("top/tree/files"), before);
 });
 
-/** Starts a restore of `a`, `b` and `c`, which has done `a` and waits for a lock on the others. */
-async function halfDone(client: SafefileClient) {
-  const names = ["top/a", "top/b", "top/c"];
-  for (const name of names) await client.write(name, bytes("old"));
-  const request = { path: "top", tree: true, point: await now(), allowWriters: true, requestId: "once" };
-  for (const name of names) await client.write(name, bytes("new"));
-  const { lockId } = await client.locks.acquire([{ path: "top/b" }, { path: "top/c" }], { ttlMs: HOUR_MS });
-  const id = await start(client, request);
-  await until(async () => (await client.getRestore(id)).progress?.filesDone === 1n);
-  return { id, lockId, request };
-}
-
-test("a frozen runner that wakes after its job was taken over and cancelled changes nothing", async (t) => {
-  const { replica, connect, text } = await cluster(t);
-  const [frozen, other] = await Promise.all([replica(), replica({ incarnationDeadMs: 1_000 })]);
-  const { id, lockId, request } = await halfDone(connect([frozen]));
-  const client = connect([other]);
-  assert.equal(await start(client, request), id);
-  assert.equal((await client.getRestore(id)).incarnation, frozen.incarnation);
-  frozen.signal("SIGSTOP");
-  await client.cancelRestore(id);
-  const ended = await watch(client, id);
-  assert.deepEqual([ended.state, ended.lines], ["CANCELLED", ["RESTORED top/a"]]);
-  await client.locks.release(lockId);
-  frozen.signal("SIGCONT");
-  await frozen.exited;
-  assert.deepEqual(await watch(client, id), ended);
-  assert.deepEqual(["top/a", "top/b", "top/c"].map(text), ["old", "new", "new"]);
-});
-
 test("after a drain, a later replica goes on as the starter, with its groups and by the present policies", async (t) => {
   const { site, replica, connect, text } = await cluster(t);
   const first = await replica({ drainMs: 100 });
-  const { id, lockId } = await halfDone(connect([first]));
+  const { id, free } = await RESTORES.stuck(connect([first]), site.volume);
   assert.equal((await first.stop()).code, 0);
   await site.write(
     `${RULES} forbid (principal, action == Safefile::Action::"restore", resource in Safefile::Path::"top/c");`,
@@ -187,29 +158,13 @@ test("after a drain, a later replica goes on as the starter, with its groups and
   for (const call of [() => bob.getRestore(id), () => bob.cancelRestore(id), () => start(bob, undoOf(id))])
     await assert.rejects(call, (error) => isReason(error, "RECOVERY_RESTORE") && error.status === "NOT_FOUND");
   assert.ok((await bob.restores().next()).done);
-  await amy.locks.release(lockId);
+  await free(amy);
   assert.deepEqual((await watch(amy, id)).lines, ["FAILED top/c", "RESTORED top/a", "RESTORED top/b"]);
   assert.deepEqual(
     (await amy.getRestore(id)).failures.map(({ path, error }) => [path, error?.code]),
     [["top/c", 7]],
   );
   assert.deepEqual([(await amy.readRevision("top/b", 0)).revision.identity, text("top/c")], ["token:amy", "new"]);
-});
-
-test("a job fails when its second runner in a row dies, and a drain does not count", async (t) => {
-  const { replica, connect, text } = await cluster(t);
-  let runner = await replica({ drainMs: 100 });
-  const { id } = await halfDone(connect([runner]));
-  for (const end of ["stop", "kill", "kill"] as const) {
-    assert.equal((await connect([runner]).getRestore(id)).endTime, undefined);
-    await runner[end]();
-    runner = await replica();
-    const client = connect([runner]);
-    await until(async () => (await client.getRestore(id)).incarnation === runner.incarnation);
-  }
-  const client = connect([runner]);
-  assert.deepEqual([(await watch(client, id)).state, text("top/a"), text("top/b")], ["FAILED", "old", "new"]);
-  assert.match((await client.getRestore(id)).error?.message ?? "", /Two replicas in a row died/);
 });
 
 test("a restore that locks its tree keeps a change that comes between two of its runners", async (t) => {

@@ -1,0 +1,29 @@
+import type { ClientLocks } from "../locks/client-locks/client-locks.js";
+import { endedUnder } from "../locks/client-locks/ended.js";
+import type { Leases } from "../locks/leases/leases.js";
+import { leaseTrees, type TreeLease } from "../locks/leases/tree-lease.js";
+import type { LeaseId } from "../model/operation.js";
+import type { FilePath } from "../model/path.js";
+import type { Job, JobRequest } from "./job.js";
+
+export interface JobLocks {
+  readonly leases: Leases;
+  readonly clientLocks: Pick<ClientLocks, "assertLasts" | "using">;
+  readonly limits: { readonly lockWaitMs: number };
+}
+
+/** Leases trees for a job, under its caller's lock if it has one. Other changes in them come before the job or after it. */
+export async function jobLease(
+  { leases, clientLocks, limits }: JobLocks,
+  { request, traceId }: Job<JobRequest & { readonly priority: number; readonly lockId?: LeaseId | undefined }>,
+  trees: readonly (FilePath | "")[],
+  signal: AbortSignal,
+): Promise<TreeLease> {
+  const { lockId, identity, priority } = request;
+  const [first = ""] = trees;
+  const lock = lockId && (await clientLocks.using(lockId, first, identity)).entry;
+  const wanted = { waitMs: limits.lockWaitMs, priority, traceId, signal, lock };
+  return await leaseTrees(leases, trees, wanted).catch((error: unknown) => {
+    throw endedUnder(lockId, error, first);
+  });
+}

@@ -1,0 +1,57 @@
+import { isDeepStrictEqual } from "node:util";
+import { Serial } from "../model/serial.js";
+import type { Job, JobLogEntry } from "./job.js";
+
+/** Another runner has written the next entry, so this one has lost the job. */
+export class SupersededError extends Error {}
+
+export type ProgressOf<Entry extends JobLogEntry> = Entry["status"]["progress"];
+
+/** Writes the log of a job for one runner. Watchers see only what is in the log, so their counts never fall. */
+export class Recorder<Request, Entry extends JobLogEntry> {
+  /** The progress so far, logged or not. */
+  readonly progress: ProgressOf<Entry>;
+  /** Resolves with the next entry. */
+  next = Promise.withResolvers<void>();
+  private readonly writing = new Serial();
+
+  constructor(
+    private readonly jobs: { append(job: Job<Request>, entry: Entry): Promise<boolean> },
+    readonly job: Job<Request>,
+    /** That of the newest entry. */
+    public status: Entry["status"],
+  ) {
+    this.progress = { ...status.progress };
+  }
+
+  /** Logs what is new, together with a change of the status. A failure loses nothing. Throws SupersededError. */
+  flush(change?: Partial<Entry["status"]>, ofProgress?: Partial<ProgressOf<Entry>>): Promise<void> {
+    return this.writing.run(() => this.write(change, ofProgress));
+  }
+
+  private async write(change?: Partial<Entry["status"]>, ofProgress?: Partial<ProgressOf<Entry>>): Promise<void> {
+    const { status: before } = this;
+    if (!change && !this.hasNews()) return;
+    const progress = { ...this.progress, ...ofProgress };
+    const entry = this.entryOf({ ...before, ...change, entry: before.entry + 1, progress });
+    if (!(await this.jobs.append(this.job, entry))) throw new SupersededError();
+    Object.assign(this.progress, ofProgress);
+    this.logged(entry);
+  }
+
+  protected hasNews(): boolean {
+    return !isDeepStrictEqual(this.progress, this.status.progress);
+  }
+
+  /** The next entry. A job that has got further has killed no runner. */
+  protected entryOf(status: Entry["status"]): Entry {
+    const isFurther = !isDeepStrictEqual(status.progress, this.status.progress);
+    return { status: isFurther ? { ...status, fruitless: 0 } : status } as Entry;
+  }
+
+  protected logged({ status }: Entry): void {
+    this.status = status;
+    this.next.resolve();
+    this.next = Promise.withResolvers<void>();
+  }
+}

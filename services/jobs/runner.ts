@@ -1,0 +1,187 @@
+import { isDeepStrictEqual } from "node:util";
+import { pause } from "../model/waiting.js";
+import { orFromReserve } from "../volume/spending.js";
+import type { JobsDependencies } from "./dependencies.js";
+import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
+import type { JobAction } from "./job-rights.js";
+import { type ProgressOf, type Recorder, SupersededError } from "./recorder.js";
+import { storedError } from "./stored-error.js";
+
+/** How often a runner looks for a cancellation, asks the policies and may write an entry. */
+const TICK_MS = 200;
+/** The time between two entries of the tick is this share of the run's age, so that a day makes about 1,000 files. */
+const ENTRY_SHARE = 0.01;
+/** A job that ends its replica, as by using up its memory, must not end one after the other. */
+export const FRUITLESS_MAX = 1;
+
+/** What a kind adds to the last entry. */
+export interface Summary<Entry extends JobLogEntry> {
+  readonly status?: Partial<Entry["status"]>;
+  readonly progress?: Partial<ProgressOf<Entry>>;
+}
+
+/**
+ * Runs one job in this replica, from its start or from where its log ends:
+ *
+ *     take over   an entry names this incarnation; only one replica can write it
+ *     work        `attempt`, repeated as `retryAfterMs` says. A tick logs the progress, and halts a job that is not wanted
+ *     hand over   when the replica drains, an entry says so, and the run ends with the work under way
+ *     wind down   after a cancellation or a failure, `windDown` says what the job has come to
+ *     end         an entry has the final state
+ *
+ * A run that ends earlier leaves the job to `Jobs.look`, in this replica or another one. A kind supplies the protected methods.
+ */
+export abstract class Runner<Request extends JobRequest, Entry extends JobLogEntry> {
+  readonly job: Job<Request>;
+  /** True before callers can see the end, so that they find room for their next job. */
+  isEnding = false;
+  private readonly halting = new AbortController();
+  /** Aborted by a cancellation, a lost right or a failure of the log. It ends the change under way. */
+  protected readonly halt: AbortSignal = this.halting.signal;
+  /** Aborted when no further change may begin: by `halt`, or by a drain. */
+  protected readonly stop: AbortSignal;
+  /** The longest time between two entries while the job gets further. */
+  protected readonly entryMsMax: number = Number.POSITIVE_INFINITY;
+  private isCancelled = false;
+
+  constructor(
+    private readonly parts: JobsDependencies<Request, Entry>,
+    readonly recorder: Recorder<Request, Entry>,
+    protected readonly draining: AbortSignal,
+  ) {
+    this.job = recorder.job;
+    this.stop = AbortSignal.any([draining, this.halt]);
+  }
+
+  /** Does what is left of the work, until `stop`. */
+  protected abstract attempt(): Promise<"SUCCEEDED" | "PARTIALLY_FAILED">;
+
+  protected abstract summary(state: JobState): Summary<Entry> | Promise<Summary<Entry>>;
+
+  /** The wait before the next attempt, or undefined for none. The job has not got further for `stuckMs`. */
+  protected retryAfterMs(_error: unknown, _stuckMs: number): number | undefined {
+    return undefined;
+  }
+
+  /** Logs what has committed without reaching the log. Returns whether that was the last of the work. */
+  protected async settle(): Promise<boolean> {
+    return false;
+  }
+
+  /** The state in which the job ends after its last attempt has failed. With RUNNING it is taken up again. */
+  protected async windDown(state: "CANCELLED" | "FAILED", _error: unknown): Promise<JobState> {
+    // A change may have committed although its call failed.
+    return (await this.settle().catch(() => false)) ? "SUCCEEDED" : state;
+  }
+
+  /** What the caller must be allowed to do with whole trees for as long as the job runs. */
+  protected needs(): readonly (readonly [JobAction, tree: string])[] {
+    return [];
+  }
+
+  cancel(): void {
+    const { kind } = this.parts.jobs;
+    this.isCancelled = true;
+    this.halting.abort(new JobError(kind, this.job.id, "CANCELLED", `The ${kind.noun} was cancelled.`));
+  }
+
+  /** Resolves when the job has ended, and rejects when it has to be taken up again. */
+  async run(): Promise<void> {
+    await this.takeOver();
+    const over = new AbortController();
+    const beside = [this.tick(over.signal)];
+    // At once, since the change under way may outlast the drain.
+    const handOver = () => beside.push(this.announce({ isHandedOver: true }).catch(() => undefined));
+    if (this.draining.aborted) handOver();
+    else this.draining.addEventListener("abort", handOver, { signal: over.signal });
+    let state: JobState;
+    let failure: unknown;
+    try {
+      state = await this.work();
+    } catch (error) {
+      failure = this.halt.aborted && !this.isCancelled ? this.halt.reason : error;
+      const isLeft = this.draining.aborted || failure instanceof SupersededError;
+      state = isLeft ? "RUNNING" : await this.windDown(this.isCancelled ? "CANCELLED" : "FAILED", failure);
+    } finally {
+      over.abort();
+      await Promise.all(beside);
+    }
+    if (state !== "RUNNING") return await this.end(state, failure);
+    await this.recorder.flush();
+    throw failure;
+  }
+
+  /** Writes an entry about the run itself. A job must change hands and end also on a full volume (I20). */
+  private announce(change: Partial<JobLogEntry["status"]>, ofProgress?: Partial<ProgressOf<Entry>>): Promise<void> {
+    return orFromReserve(() => this.recorder.flush(change as Partial<Entry["status"]>, ofProgress));
+  }
+
+  private async takeOver(): Promise<void> {
+    const { runner, takeovers, fruitless, isHandedOver } = this.recorder.status;
+    const { id } = this.parts.incarnation;
+    if (runner === id) return;
+    const died = isHandedOver ? 0 : 1;
+    await this.announce({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + died, isHandedOver: false });
+  }
+
+  private async tick(over: AbortSignal): Promise<void> {
+    const startMs = performance.now();
+    for (let loggedMs = startMs; await pause(TICK_MS, over); ) {
+      await this.checkWanted();
+      if (performance.now() - loggedMs < Math.min(ENTRY_SHARE * (loggedMs - startMs), this.entryMsMax)) continue;
+      await this.recorder.flush().catch((error: unknown) => this.halting.abort(error));
+      loggedMs = performance.now();
+    }
+  }
+
+  /** Halts the job when a caller has cancelled it, or its own caller has lost the rights for it. */
+  protected async checkWanted(): Promise<void> {
+    const { jobs, rights } = this.parts;
+    if (this.halt.aborted) return;
+    try {
+      for (const [action, tree] of this.needs()) rights.demand(this.job, action, tree, true);
+    } catch (error) {
+      return this.halting.abort(error);
+    }
+    // The work itself meets a volume that does not answer.
+    if (await jobs.isCancelled(this.job).catch(() => false)) this.cancel();
+  }
+
+  private async work(): Promise<JobState> {
+    const { recorder } = this;
+    for (let stuck: { progress: unknown; sinceMs: number } | undefined; ; ) {
+      try {
+        if (await this.settle()) return "SUCCEEDED";
+        this.refuseKiller();
+        await this.checkWanted();
+        return await this.attempt();
+      } catch (error) {
+        if (this.stop.aborted || error instanceof SupersededError || recorder.status.fruitless > FRUITLESS_MAX)
+          throw error;
+        if (!stuck || !isDeepStrictEqual(stuck.progress, recorder.progress))
+          stuck = { progress: { ...recorder.progress }, sinceMs: performance.now() };
+        const afterMs = this.retryAfterMs(error, performance.now() - stuck.sinceMs);
+        if (afterMs === undefined) throw error;
+        if (!(await pause(afterMs, this.stop))) throw error;
+      }
+    }
+  }
+
+  private refuseKiller(): void {
+    const { kind } = this.parts.jobs;
+    if (this.recorder.status.fruitless <= FRUITLESS_MAX) return;
+    const sentence = `Two replicas in a row died before they got further with this ${kind.noun}, so it may be the cause. ${kind.kept}; see their logs, and ${kind.smaller}.`;
+    throw new JobError(kind, this.job.id, "UNAVAILABLE", sentence);
+  }
+
+  private async end(state: JobState, failure: unknown): Promise<void> {
+    const { job, parts } = this;
+    const { status, progress } = await this.summary(state);
+    const error = state === "FAILED" ? storedError(failure) : undefined;
+    const last = { ...progress, state, counting: false } as Partial<ProgressOf<Entry>>;
+    this.isEnding = true;
+    await this.announce({ ...status, endTimeMs: Date.now(), error }, last);
+    if (error) parts.warn(`a ${parts.jobs.kind.noun} failed`, job.id, failure);
+    parts.onEnded?.({ job, status: this.recorder.status });
+  }
+}
