@@ -5,6 +5,7 @@ import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } f
 import { trusting } from "../config/pem.js";
 import { CredentialsUncheckedError } from "../errors/index.js";
 import type { DependencyReport } from "../model/dependency-report.js";
+import { SingleFlight } from "../model/serial.js";
 
 /** Keys are read again after this time, so that one which the issuer has withdrawn stops counting. */
 const FRESH_MS = 600_000;
@@ -62,7 +63,7 @@ export class KeyServers {
 
 class KeyServer {
   private keys: { readonly find: JWTVerifyGetKey; readonly readMs: number } | undefined;
-  private reading: Promise<JWTVerifyGetKey> | undefined;
+  private readonly reading = new SingleFlight<JWTVerifyGetKey>();
   private failures = 0;
   private pausedUntilMs = 0;
   /** The path of the address is left out, since it may hold a secret. */
@@ -99,10 +100,7 @@ class KeyServer {
 
   private async read(): Promise<JWTVerifyGetKey> {
     if (Date.now() < this.pausedUntilMs) throw this.unchecked(this.pausedUntilMs - Date.now());
-    this.reading ??= this.fetch().finally(() => {
-      this.reading = undefined;
-    });
-    return await this.reading;
+    return await this.reading.run(() => this.fetch());
   }
 
   private async fetch(): Promise<JWTVerifyGetKey> {

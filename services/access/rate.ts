@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { CallerLimitError } from "../errors/index.js";
 import { entriesAtMost } from "../model/cache-limit.js";
+import { pause } from "../model/waiting.js";
 
 /** How many buckets are kept. The caller that was quiet for longest begins again with a full one. */
 const BUCKETS_MAX = 10_000;
@@ -30,11 +30,9 @@ export class Rate {
   async pace(key: string, amount: number, signal: AbortSignal): Promise<void> {
     this.charge(key, amount);
     const waitMs = this.untilMs(key, this.about.limit / 2);
-    if (waitMs <= 0) return;
-    await sleep(waitMs, undefined, { signal }).catch(() => {
-      this.charge(key, -amount);
-      throw signal.reason;
-    });
+    if (waitMs <= 0 || (await pause(waitMs, signal))) return;
+    this.charge(key, -amount);
+    throw signal.reason;
   }
 
   /** Takes `amount` whatever the bucket holds. */

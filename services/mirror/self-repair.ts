@@ -1,5 +1,6 @@
 import type { Fetched } from "../history/dependencies.js";
 import { isPackDamage } from "../history/packs/failures.js";
+import { Serial } from "../model/serial.js";
 import { succeeded } from "../volume/volume.js";
 import type { MirrorDependencies } from "./dependencies.js";
 import { Fetching } from "./fetching.js";
@@ -11,7 +12,7 @@ const PAUSE_MS = 60_000;
 /** Fetches packs for a replica that serves, one at a time. */
 export class SelfRepair {
   private readonly fetching: Fetching;
-  private working: Promise<unknown> = Promise.resolve();
+  private readonly fetches = new Serial();
   /** The names of packs in which a read has met damage. The manifest limits their number. */
   private readonly suspects = new Set<string>();
   /** By name and the monotonic clock: when a look has found no way to repair a suspect. */
@@ -42,9 +43,7 @@ export class SelfRepair {
 
   /** For a pack that the manifest lists. Any other counts as absent. */
   fetch(name: string, signal?: AbortSignal): Promise<Fetched> {
-    const done = this.working.then(() => this.fetchNow(name, signal));
-    this.working = done.catch(() => undefined);
-    return done;
+    return this.fetches.run(() => this.fetchNow(name, signal));
   }
 
   private async fetchNow(name: string, signal: AbortSignal | undefined): Promise<Fetched> {

@@ -24,4 +24,16 @@ export function coalesced<T>(work: () => Promise<T>, serial = new Serial()): () 
     }));
 }
 
+/** Runs one piece of work at a time. A caller who comes meanwhile gets its result, and that caller's `work` is not run. */
+export class SingleFlight<T = void> {
+  underWay: Promise<T> | undefined;
+
+  run(work: () => Promise<T>): Promise<T> {
+    this.underWay ??= work().finally(() => {
+      this.underWay = undefined;
+    });
+    return this.underWay;
+  }
+}
+
 const ignore = (): void => undefined;

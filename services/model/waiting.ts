@@ -56,9 +56,28 @@ async function goesOn(patience: Patience, attempt: number, beganMs: number): Pro
   return true;
 }
 
-/** Waits for `work`, but throws after `ms`. The work then goes on. */
-export async function within<T>(ms: number, work: Promise<T>): Promise<T> {
-  const late = Promise.withResolvers<never>();
-  const timer = setTimeout(() => late.reject(new Error(`it took longer than ${ms} ms`)), ms);
-  return await Promise.race([work, late.promise]).finally(() => clearTimeout(timer));
+/** True once `work` has ended, whose failure it throws. False after `msMax`, or once `signal` is aborted: `work` goes on. */
+export function waitFor(work: Promise<unknown>, msMax: number, signal?: AbortSignal, ref = true): Promise<boolean> {
+  const { promise, resolve, reject } = Promise.withResolvers<boolean>();
+  const leave = (): void => resolve(false);
+  const timer = msMax === Infinity ? undefined : setTimeout(leave, msMax);
+  if (!ref) timer?.unref();
+  if (signal?.aborted) leave();
+  else signal?.addEventListener("abort", leave);
+  work.then(() => resolve(true), reject);
+  return promise.finally(() => {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", leave);
+  });
+}
+
+/** The result of `work`. As `waitFor`, but it throws `late()` or the signal's reason. */
+export async function within<T>(
+  msMax: number,
+  work: Promise<T>,
+  signal?: AbortSignal,
+  late = () => new Error(`it took longer than ${msMax} ms`),
+): Promise<T> {
+  if (await waitFor(work, msMax, signal)) return await work;
+  throw signal?.aborted ? signal.reason : late();
 }

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { IncarnationId } from "../model/operation.js";
+import { until } from "../model/waiting.js";
 import { membersOf, statMember } from "../storage/journal/members.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
 import type { Host } from "../volume/process.js";
@@ -32,13 +32,11 @@ export class OldReplicas {
 
   /** Throws OldReplicaError if one runs. Of one that may just have died, it waits until its silence shows that. */
   async assertNone(): Promise<void> {
-    const untilMs = performance.now() + this.deadMs;
-    for (;;) {
+    await until({ msMax: this.deadMs, pauseMs: LOOK_MS }, async () => {
       const found = await this.look();
       if (found instanceof OldReplicaError) throw found;
-      if (found === "none" || performance.now() >= untilMs) return;
-      await sleep(LOOK_MS);
-    }
+      return found === "none";
+    });
   }
 
   /** `unsure`: one has a recent heartbeat, and has shown no other sign of life. */

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { IndexUnavailableError, LockUnavailableError, redisFailureIn } from "../errors/index.js";
+import { retry } from "../model/waiting.js";
 
 /** The pause before a refused call is repeated: that of the `Cluster` of ioredis after TRYAGAIN. */
 const AGAIN_MS = 100;
@@ -22,13 +22,7 @@ export async function acrossMove<T>(
 ): Promise<T> {
   const endMs = performance.now() + waitMs;
   const left = (): number => Math.max(0, Math.floor(endMs - performance.now()));
-  for (let leftMs = waitMs; ; leftMs = left()) {
-    try {
-      return await attempt(leftMs);
-    } catch (error) {
-      if (!isRefusedByMove(error) || left() === 0) throw error;
-    }
-    await sleep(Math.min(AGAIN_MS, left()));
-    signal.throwIfAborted();
-  }
+  const mayPass = (error: unknown): boolean => isRefusedByMove(error) && left() > 0;
+  const pauseMs = (): number => Math.min(AGAIN_MS, left());
+  return await retry({ pauseMs, signal }, mayPass, (number) => attempt(number === 1 ? waitMs : left()));
 }

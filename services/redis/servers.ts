@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import {
   IndexUnavailableError,
@@ -10,6 +9,7 @@ import {
   type SafeOperationError,
 } from "../errors/index.js";
 import type { DependencyReport } from "../model/dependency-report.js";
+import { until } from "../model/waiting.js";
 import type { Connect } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 
@@ -74,7 +74,7 @@ export class Servers {
     /** The `run_id` behind each URL. */
     const examined = new Map<string, string>();
     const reported = new Set<string>();
-    for (;;) {
+    await until({ pauseMs: RETRY_MS }, async () => {
       const left = [...this.watched.keys()].filter((url) => !examined.has(url));
       const answers = await Promise.allSettled(left.map((url) => examine(url, this.volumeId, timeoutMs, this.connect)));
       for (const [at, answer] of answers.entries()) {
@@ -87,9 +87,8 @@ export class Servers {
       }
       refuseDoubleVotes(redisUrls, examined);
       const voters = redisUrls.filter((url) => examined.has(url)).length;
-      if (examined.has(indexUrl) && voters > redisUrls.length / 2) return;
-      await sleep(RETRY_MS);
-    }
+      return examined.has(indexUrl) && voters > redisUrls.length / 2;
+    });
   }
 
   /** How many milliseconds one of the servers takes to answer. Throws when it does not. */

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
+import { pause } from "../model/waiting.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
 import { Closing } from "../storage/recovery/closing.js";
 import { refusalIn } from "../storage/recovery/unfinished.js";
@@ -63,7 +63,7 @@ export class Visit {
         return true;
       });
       if (!isAlive) throw new Error("another replica declared this process dead, and continues its work");
-      await sleep(this.config.heartbeatMs, undefined, { signal: ended }).catch(() => undefined);
+      await pause(this.config.heartbeatMs, ended);
     }
   }
 }

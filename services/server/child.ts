@@ -1,5 +1,5 @@
 import type { ChildProcess } from "node:child_process";
-import { setTimeout as sleep } from "node:timers/promises";
+import { waitFor } from "../model/waiting.js";
 
 /** Resolves with the exit code or signal once a process has ended, or with the reason why it could not start. */
 export function ended(child: ChildProcess): Promise<string> {
@@ -15,7 +15,7 @@ export async function end(child: ChildProcess | undefined, msMax: number): Promi
   if (child?.pid === undefined) return;
   const over = ended(child);
   child.kill("SIGTERM");
-  if ((await Promise.race([over, sleep(msMax, undefined, { ref: false })])) !== undefined) return;
+  if (await waitFor(over, msMax)) return;
   child.kill("SIGKILL");
   await over;
 }

@@ -1,6 +1,7 @@
 /** Files with holes: ranges that read as zeros and take no space. The functions here keep them. */
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
+import { waitFor } from "../model/waiting.js";
 import { beginWriteBack } from "./native.js";
 import { counted } from "./pulse.js";
 import { codeOf, type Handle } from "./volume.js";
@@ -18,7 +19,6 @@ const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVA
 const [open, close] = [counted(promisify(fs.open)), counted(promisify(fs.close))];
 const [read, write] = [counted(promisify(fs.read)), counted(promisify(fs.write))];
 const [stat, truncate] = [counted(promisify(fs.stat)), counted(promisify(fs.ftruncate))];
-const sleep = promisify(setTimeout);
 const copyFile = counted(promisify(fs.copyFile));
 
 /** Appends `bytes` to a file that ends at `position`. Blocks of zeros are left out, and become holes. */
@@ -84,7 +84,7 @@ async function copyLarge(source: string, target: string, flags: number): Promise
   const copied = copyFile(source, target, flags);
   const ended = Promise.allSettled([copied]);
   let fd: number | undefined;
-  while (!(await Promise.race([ended, sleep(WRITE_BACK_MS)]))) {
+  while (!(await waitFor(ended, WRITE_BACK_MS))) {
     fd ??= await open(target, constants.O_RDONLY).catch(() => undefined);
     if (fd !== undefined) await beginWriteBack(fd);
   }

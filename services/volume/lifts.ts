@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { meaningOf } from "../errors/errno.js";
 import { eachOf } from "../model/each.js";
+import { Serial } from "../model/serial.js";
 import { keepsSetgid } from "./capabilities.js";
 import { isLifted, MARKS, OWNER_WRITES } from "./lifted-mode.js";
 import { askServer, assertWritable } from "./native.js";
@@ -48,7 +49,7 @@ interface Note {
 interface Users {
   count: number;
   /** Lifts, lowerings and new rights follow each other. */
-  turn: Promise<unknown>;
+  readonly turns: Serial;
   /** Set if this process has lifted it. */
   note?: Note | undefined;
 }
@@ -106,23 +107,23 @@ export class Lifts {
   /** Runs `call`, which sets the mode of a directory, between the lifts and lowerings of this process. */
   async between(fd: number, call: () => Promise<void>): Promise<void> {
     const users = this.users.size > 0 ? this.users.get((await look(fd)).inode) : undefined;
-    await (users ? inTurn(users, call) : call());
+    await (users ? users.turns.run(call) : call());
   }
 
   private async lift({ fd, places }: Needed, until: AsyncDisposableStack): Promise<void> {
     const { inode } = await look(fd);
-    const users = this.users.get(inode) ?? { count: 0, turn: Promise.resolve() };
+    const users = this.users.get(inode) ?? { count: 0, turns: new Serial() };
     this.users.set(inode, users);
     users.count += 1;
     until.defer(() =>
-      inTurn(users, async () => {
+      users.turns.run(async () => {
         if (--users.count > 0) return;
         // The call's outcome stands. The note stays, and `tend` tries again.
         await this.lowerOwn(fd, users).catch(() => undefined);
         if (users.count === 0) this.users.delete(inode);
       }),
     );
-    await inTurn(users, async () => {
+    await users.turns.run(async () => {
       const mode = (await look(fd)).mode & BITS;
       if (mode & OWNER_WRITES) return;
       const note = { places, mode, lifted: mode | OWNER_WRITES | (await this.usableMarks()) };
@@ -249,12 +250,6 @@ async function lower(fd: number, { mode, lifted }: Note): Promise<void> {
 async function flush(held: number): Promise<void> {
   const fd = await pool.open(pathOf(held), constants.O_RDONLY | constants.O_DIRECTORY);
   await fsync(fd).finally(() => pool.close(fd));
-}
-
-function inTurn(users: Users, call: () => Promise<void>): Promise<void> {
-  const done = users.turn.then(call);
-  users.turn = done.catch(() => undefined);
-  return done;
 }
 
 /** Undefined for a note that is being written, or that a power cut has torn. No mode was lifted under it. */

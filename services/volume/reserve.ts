@@ -1,5 +1,6 @@
 import { VolumeFullError } from "../errors/index.js";
 import { Emitter } from "../model/emitter.js";
+import { SingleFlight } from "../model/serial.js";
 import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
 import { Spares } from "./spares.js";
 import { Spender } from "./spender.js";
@@ -27,7 +28,7 @@ export class Reserve {
   private readonly spenders = new Set<object>();
   /** Whether a spare may be missing. */
   isShort = false;
-  private filling: Promise<void> | undefined;
+  private readonly filling = new SingleFlight();
 
   private constructor(
     real: Volume,
@@ -70,10 +71,7 @@ export class Reserve {
   }
 
   private fillOnce(): Promise<void> {
-    this.filling ??= withoutReserve(() => this.fillNow()).finally(() => {
-      this.filling = undefined;
-    });
-    return this.filling;
+    return this.filling.run(() => withoutReserve(() => this.fillNow()));
   }
 
   private async fillNow(): Promise<void> {
@@ -107,7 +105,7 @@ export class Reserve {
   private readonly refill = async (spending: object): Promise<void> => {
     this.spenders.delete(spending);
     // A fill that is under way may have passed what was taken. The replica's own loop reports errors.
-    await this.filling?.catch(() => undefined);
+    await this.filling.underWay?.catch(() => undefined);
     await this.fill().catch(() => undefined);
   };
 

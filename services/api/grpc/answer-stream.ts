@@ -1,4 +1,5 @@
 import { LimitExceededError } from "../../errors/index.js";
+import { within } from "../../model/waiting.js";
 import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
 import type { Ended } from "./ended.js";
@@ -21,30 +22,13 @@ export async function sendStream(
     return;
   }
   const { signal } = ended;
-  const send = (message: object): Promise<void> =>
-    new Promise((resolve, reject) => {
-      if (signal.aborted) reject(signal.reason);
-      else if (call.write(message)) resolve();
-      else {
-        const limit = `${idleMs} ms without taking a message`;
-        const stalled = (): void => reject(new LimitExceededError({ field: "stream", limit }));
-        const timer = idleMs === undefined ? undefined : setTimeout(stalled, idleMs);
-        const leave = (): void => {
-          clearTimeout(timer);
-          reject(signal.reason);
-        };
-        signal.addEventListener("abort", leave, { once: true });
-        call.once("drain", () => {
-          clearTimeout(timer);
-          signal.removeEventListener("abort", leave);
-          resolve();
-        });
-      }
-    });
+  const stalled = () => new LimitExceededError({ field: "stream", limit: `${idleMs} ms without taking a message` });
   for await (const message of output) {
     const verifying = admission?.check();
     if (verifying) await verifying;
-    await send(message);
+    signal.throwIfAborted();
+    if (call.write(message)) continue;
+    await within(idleMs ?? Infinity, new Promise<void>((resolve) => call.once("drain", resolve)), signal, stalled);
   }
 }
 

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod, DescService, MessageInitShape } from "@bufbuild/protobuf";
 import type * as grpc from "@grpc/grpc-js";
 import { type Caller, NO_NAME } from "../../access/caller.js";
@@ -13,6 +12,7 @@ import {
   VolumeUnavailableError,
   WatchRenewedError,
 } from "../../errors/index.js";
+import { pause } from "../../model/waiting.js";
 import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
@@ -361,7 +361,7 @@ function decode({ method, wire, audit }: OpenCall): object | undefined {
 
 /** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
 async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
-  await sleep(waitMs, undefined, { signal }).catch(() => undefined);
+  await pause(waitMs, signal);
   signal.throwIfAborted();
 }
 

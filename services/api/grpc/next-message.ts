@@ -1,25 +1,16 @@
 import { LimitExceededError } from "../../errors/index.js";
+import { within } from "../../model/waiting.js";
 
 /** The next message; undefined at the end. Throws when none comes for `idleMs`, so that every transfer ends. */
 export async function nextMessage<T>(
   messages: AsyncIterator<T>,
   idleMs: number,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<T | undefined> {
-  const idle = Promise.withResolvers<never>();
-  const stalled = (): void =>
-    idle.reject(new LimitExceededError({ field: "chunk", limit: `${idleMs} ms between two messages` }));
-  const timer = setTimeout(stalled, idleMs);
-  const leave = (): void => idle.reject(signal.reason);
-  signal.addEventListener("abort", leave, { once: true });
-  try {
-    signal.throwIfAborted();
-    const result = await Promise.race([messages.next(), idle.promise]);
-    return result.done ? undefined : result.value;
-  } catch (error) {
-    throw signal.aborted ? signal.reason : error;
-  } finally {
-    clearTimeout(timer);
-    signal.removeEventListener("abort", leave);
-  }
+  signal?.throwIfAborted();
+  const stalled = () => new LimitExceededError({ field: "chunk", limit: `${idleMs} ms between two messages` });
+  const result = await within(idleMs, messages.next(), signal, stalled).catch((error: unknown) => {
+    throw signal?.aborted ? signal.reason : error;
+  });
+  return result.done ? undefined : result.value;
 }

@@ -1,11 +1,12 @@
 import type { Http2Session } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Serial } from "../../model/serial.js";
 
 /** Longer than a packet takes that was lost once. */
 const WITHOUT_PING_MS = 1_000;
 
-/** The newest PING of each connection. One is under way at a time: Node refuses the eleventh, also for a keepalive. */
-const pings = new WeakMap<Http2Session, Promise<void>>();
+/** The PINGs of each connection. One is under way at a time: Node refuses the eleventh, also for a keepalive. */
+const pings = new WeakMap<Http2Session, Serial>();
 
 /**
  * Returns when the caller has answered a PING, so that all it had sent before has arrived. A connection that is being
@@ -16,8 +17,7 @@ export async function roundTrip(call: object): Promise<void> {
   const { session } = (call as { call: { stream: { session?: Http2Session } } }).call.stream;
   if (!session) return;
   const ping = () => new Promise<void>((resolve) => (session.destroyed ? resolve() : session.ping(() => resolve())));
-  const answered = (pings.get(session) ?? Promise.resolve()).then(ping);
-  pings.set(session, answered);
-  await answered;
+  if (!pings.has(session)) pings.set(session, new Serial());
+  await pings.get(session)?.run(ping);
   if (session.closed && !session.destroyed) await sleep(WITHOUT_PING_MS);
 }

@@ -2,10 +2,11 @@ import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
-import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
+import { ChecksumMismatchError } from "../../errors/index.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
+import { nextMessage } from "../grpc/next-message.js";
 import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { toRestore } from "./messages.js";
 import { readLockId, readOverwrite } from "./start-restore.js";
@@ -118,14 +119,6 @@ class ImportStream {
 
   /** Undefined at the end. Throws when no message comes in time, so that every import ends. */
   private async next(): Promise<ImportTreeRequest["part"] | undefined> {
-    const idle = Promise.withResolvers<never>();
-    const limit = `${this.idleMsMax} ms between two messages`;
-    const timer = setTimeout(() => idle.reject(new LimitExceededError({ field: "chunk", limit })), this.idleMsMax);
-    try {
-      const next = await Promise.race([this.messages.next(), idle.promise]);
-      return next.done ? undefined : next.value.part;
-    } finally {
-      clearTimeout(timer);
-    }
+    return (await nextMessage(this.messages, this.idleMsMax))?.part;
   }
 }

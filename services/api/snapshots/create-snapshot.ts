@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import type { CreateSnapshotRequest } from "#gen/snapshot_service_pb.js";
 import { DrainingError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
+import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
@@ -33,10 +33,8 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
     const stop = new AbortController();
     const signal = AbortSignal.any([context.signal, stop.signal]);
     const making = run.run({ signal, traceId: context.traceId, underLock });
-    const ended = new AbortController();
-    making.finally(() => ended.abort()).catch(() => undefined);
     try {
-      while (await sleep(PROGRESS_MS, true, { signal: ended.signal }).catch(() => false)) {
+      while (!(await waitFor(making, PROGRESS_MS))) {
         // The caller goes on at another replica, so a long capture does not hold up the stop of this one.
         if (mutations.isDraining) throw new DrainingError();
         yield { progress: { ...progress, awaitedIncarnation: currentTask()?.obstacle?.incarnation ?? "" } };

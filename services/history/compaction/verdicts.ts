@@ -2,6 +2,7 @@ import { eachOf } from "../../model/each.js";
 import { isRepair, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { Serial } from "../../model/serial.js";
 import { coldBaton } from "../../storage/protocol/baton.js";
 import { type Baton, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
@@ -39,7 +40,7 @@ export class Verdicts {
   private readonly walks = new Map<FilePath, Promise<Walk | undefined>>();
   /** For paths that are walked: the changes that were read as neighbours, until the walk passes them. */
   private readonly ahead = new Map<FilePath, Map<OperationId, Link & { readonly revision: number }>>();
-  private readingAhead: Promise<unknown> = Promise.resolve();
+  private readonly readingAhead = new Serial();
 
   constructor(
     private readonly dependencies: Pick<HistoryDependencies, "batons" | "heads" | "journals">,
@@ -106,7 +107,7 @@ export class Verdicts {
     let base: Link | undefined = (record && changeOf(record, path)) ?? this.takeAhead(at);
     if (!base && walk.reads >= SINGLE_READS_MAX) {
       // The neighbours that another walk is reading may have it.
-      await this.readingAhead;
+      await this.readingAhead.idle;
       base = this.takeAhead(at);
     }
     if (base) walk.committed.add(baseOperation);
@@ -133,7 +134,7 @@ export class Verdicts {
 
   /** One read at a time, since records may be large. Never rejects. */
   private readAhead(from: OperationId): Promise<unknown> {
-    this.readingAhead = this.readingAhead.then(async () => {
+    return this.readingAhead.run(async () => {
       for (const { operation, changes } of await this.dependencies.journals.findBefore(from, NEIGHBOURS_MAX))
         for (const { path, revision, baseOperation, baseRevision } of changes) {
           if (!this.walks.has(path)) continue;
@@ -141,7 +142,6 @@ export class Verdicts {
           this.ahead.set(path, links.set(operation, { path, revision, baseOperation, baseRevision }));
         }
     });
-    return this.readingAhead;
   }
 
   /** Looks at the baton of `path`, once. Calls may overlap. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import { SingleFlight } from "../../model/serial.js";
 import { beginHistory } from "../../old-formats/upgrade-to-2.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
@@ -26,7 +27,7 @@ export class ColdHeads implements ColdPaths {
   private durableName = "";
   /** Whether this replica has read the manifest since it became a member. Until then no barrier waits for it. */
   private hasJoined = false;
-  private wait: Promise<void> | undefined;
+  private readonly wait = new SingleFlight();
   private pause: { readonly barrier: number; readonly sinceMs: number } | undefined;
 
   constructor(
@@ -66,10 +67,7 @@ export class ColdHeads implements ColdPaths {
 
   waiting(): Promise<void> | undefined {
     if (this.hasJoined && this.known.paused === undefined) return undefined;
-    this.wait ??= (this.hasJoined ? this.sitOut() : this.join()).finally(() => {
-      this.wait = undefined;
-    });
-    return this.wait;
+    return this.wait.run(() => (this.hasJoined ? this.sitOut() : this.join()));
   }
 
   private async sitOut(): Promise<void> {

@@ -1,6 +1,7 @@
 import { uptime } from "node:os";
 import { z } from "zod";
 import type { IncarnationId } from "../../model/operation.js";
+import { Serial } from "../../model/serial.js";
 import { beatMs, touchMember } from "../../storage/journal/members.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
@@ -45,7 +46,7 @@ export class TrustedTime {
   private last: (Note & { readonly atMs: number; readonly toleranceMs: number }) | undefined;
   private notedMs = Number.NEGATIVE_INFINITY;
   private toldMs = 0;
-  private looking: Promise<void> = Promise.resolve();
+  private readonly looks = new Serial();
 
   constructor(private readonly dependencies: TimeDependencies) {}
 
@@ -63,8 +64,7 @@ export class TrustedTime {
 
   /** Compares the clocks, and exchanges notes with other replicas. With `agrees`, all of them believe the clock. */
   look(agrees = false): Promise<void> {
-    this.looking = this.looking.catch(() => undefined).then(() => this.compare(agrees));
-    return this.looking;
+    return this.looks.run(() => this.compare(agrees));
   }
 
   private async compare(agrees: boolean): Promise<void> {

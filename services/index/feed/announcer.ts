@@ -1,6 +1,8 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { isSameRequest, type RequestName } from "../../model/owned-id.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
+import { Serial } from "../../model/serial.js";
+import { pause, waitFor } from "../../model/waiting.js";
 import type { OpenOperations } from "../../storage/journal/open-operations.js";
 import type { Index } from "../redis/index.js";
 import { Announcement } from "./announcement.js";
@@ -25,7 +27,7 @@ export class Announcer {
   private sending: Promise<void> | undefined;
   /** Resolved and replaced after each batch. */
   private batchSent = Promise.withResolvers<void>();
-  private underWay: Promise<void> = Promise.resolve();
+  private readonly sends = new Serial();
 
   constructor(
     private readonly index: Index,
@@ -64,16 +66,14 @@ export class Announcer {
 
   /** Resolves when Redis has received everything, or when `signal` is aborted. */
   async drained(signal: AbortSignal): Promise<void> {
-    const aborted = new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
-    await Promise.race([this.sending, aborted]);
+    if (this.sending) await waitFor(this.sending, Infinity, signal);
   }
 
   /** Resolves when Redis has received what was committed here before this call, or when `signal` is aborted. */
   async caughtUp(signal: AbortSignal): Promise<void> {
     const last = this.waiting.at(-1);
-    const aborted = new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
     while (last && this.waiting.includes(last) && !signal.aborted)
-      await Promise.race([this.batchSent.promise, aborted]);
+      await waitFor(this.batchSent.promise, Infinity, signal);
   }
 
   /** Asks Redis whether it still has all batches. If not, returns from which sequence to index the journal again. */
@@ -97,8 +97,7 @@ export class Announcer {
   private async send(): Promise<void> {
     while (this.waiting.length > 0) {
       const earlyMs = this.sentMs + this.limits.indexGatherMs - performance.now();
-      if (earlyMs > 0 && this.waiting.length < BATCH_MAX)
-        await new Promise((resolve) => setTimeout(resolve, earlyMs).unref());
+      if (earlyMs > 0 && this.waiting.length < BATCH_MAX) await pause(earlyMs, undefined, false);
       const batch = this.waiting.slice(0, BATCH_MAX);
       // With the last of the waiting records in, everything before the oldest open operation is indexed.
       const sequence = this.waiting.length > batch.length ? 0 : this.journal.end.sequence;
@@ -110,7 +109,7 @@ export class Announcer {
         this.batchSent = Promise.withResolvers();
       } catch (error) {
         this.onError(error);
-        await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+        await pause(RETRY_MS, undefined, false);
       }
     }
     this.sending = undefined;
@@ -118,9 +117,7 @@ export class Announcer {
 
   /** Sends one batch at a time: two with the same number would hide that Redis lost one of them. */
   private sendNext(batch: readonly OperationRecord[], sequence: number): Promise<void> {
-    const sent = this.underWay.catch(() => undefined).then(() => this.sendNow(batch, sequence));
-    this.underWay = sent;
-    return sent;
+    return this.sends.run(() => this.sendNow(batch, sequence));
   }
 
   private async sendNow(batch: readonly OperationRecord[], sequence: number): Promise<void> {

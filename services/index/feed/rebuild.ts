@@ -1,9 +1,10 @@
 import { randomUUID } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import { batchesOf, eachOf } from "../../model/each.js";
 import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js";
+import { SingleFlight } from "../../model/serial.js";
+import { until } from "../../model/waiting.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
@@ -45,7 +46,7 @@ const CLAIM_RETRY_MS = 100;
  * pause does not grow with the history. `Budget` brings packed revisions back afterwards.
  */
 export class Rebuild {
-  private underWay: Promise<Found | undefined> | undefined;
+  private readonly rebuilding = new SingleFlight<Found | undefined>();
 
   constructor(
     private readonly index: Index,
@@ -63,7 +64,7 @@ export class Rebuild {
   /** Rebuilds the index. Joins a rebuild that is under way here, and first waits for one at another replica. */
   async run(): Promise<Rebuilt> {
     for (;;) {
-      const joined = await this.join(() => this.claimAndRebuild());
+      const joined = await this.rebuilding.run(() => this.claimAndRebuild());
       if (!joined) continue; // it had joined `runIfMissing`, which had nothing to do
       const found = { ...joined, paths: new Map(joined.paths) };
       if (this.index.coverage.isBounded) await this.budget.refill((batch) => countPacked(found, batch));
@@ -76,8 +77,8 @@ export class Rebuild {
    * do.
    */
   async runIfMissing(): Promise<Rebuilt | undefined> {
-    if (this.underWay) return undefined;
-    const found = await this.join(async () => {
+    if (this.rebuilding.underWay) return undefined;
+    const found = await this.rebuilding.run(async () => {
       for (;;) {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
@@ -94,20 +95,11 @@ export class Rebuild {
     return found && rebuiltOf(found);
   }
 
-  private join(work: () => Promise<Found | undefined>): Promise<Found | undefined> {
-    this.underWay ??= work().finally(() => {
-      this.underWay = undefined;
-    });
-    return this.underWay;
-  }
-
-  private async claimAndRebuild(): Promise<Found> {
-    for (;;) {
+  private claimAndRebuild(): Promise<Found> {
+    return until({ pauseMs: CLAIM_RETRY_MS }, async () => {
       const claim = randomUUID();
-      const rebuilt = (await this.index.claimRebuild(claim, CLAIM_MS)) && (await this.rebuildUnder(claim));
-      if (rebuilt) return rebuilt;
-      await sleep(CLAIM_RETRY_MS);
-    }
+      return (await this.index.claimRebuild(claim, CLAIM_MS)) && (await this.rebuildUnder(claim));
+    });
   }
 
   /**

@@ -4,6 +4,7 @@ import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { ownedId, type RequestName } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { SingleFlight } from "../../model/serial.js";
 import { HistoryDamagedError, type Packed } from "../../storage/journal/packed.js";
 import type { Announced, Bounds } from "./bounds.js";
 import type { Known } from "./look-ups.js";
@@ -33,7 +34,7 @@ interface CoveredIndex {
  * are packed, so a search for a request id ends at the first packed record.
  */
 export class Coverage {
-  private underWay: Promise<number> | undefined;
+  private readonly covering = new SingleFlight<number>();
   /** The paths of a transaction share one second look-up. */
   private readonly repeated = new WeakMap<Known, Promise<Known>>();
 
@@ -49,10 +50,7 @@ export class Coverage {
 
   /** Makes Redis cover the manifest, unless the index is missing, and returns its generation. */
   cover(): Promise<number> {
-    this.underWay ??= this.coverNow().finally(() => {
-      this.underWay = undefined;
-    });
-    return this.underWay;
+    return this.covering.run(() => this.coverNow());
   }
 
   private async coverNow(): Promise<number> {

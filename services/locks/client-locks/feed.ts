@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
+import { until, waitFor } from "../../model/waiting.js";
 import type { Leases } from "../leases/leases.js";
 import type { LockRow } from "../leases/server.js";
 import type { LockEvent } from "./event.js";
@@ -72,11 +72,8 @@ export class LockFeed {
 
   private async recordOf({ line, kind }: LockEvent): Promise<LockRecord | undefined> {
     if (!line?.entry.owner.isClientLock) return undefined;
-    for (let step = 0; ; step++) {
-      const record = await this.records.recordOf(line.entry.id);
-      if (record || kind !== "ACQUIRED" || step === RECORD_STEPS_MAX) return record;
-      await sleep(RECORD_STEP_MS);
-    }
+    const attemptsMax = kind === "ACQUIRED" ? 1 + RECORD_STEPS_MAX : 1;
+    return await until({ attemptsMax, pauseMs: RECORD_STEP_MS }, () => this.records.recordOf(line.entry.id));
   }
 }
 
@@ -113,18 +110,7 @@ class Queue {
 
   /** The next event, or a heartbeat after `quietMs`; undefined once `signal` is aborted. */
   async next(quietMs: number, signal: AbortSignal): Promise<LockEvent | undefined> {
-    if (this.events.length === 0 && !signal.aborted)
-      await new Promise<void>((resolve) => {
-        const end = (): void => {
-          clearTimeout(timer);
-          signal.removeEventListener("abort", end);
-          this.wake = undefined;
-          resolve();
-        };
-        const timer = setTimeout(end, quietMs);
-        this.wake = end;
-        signal.addEventListener("abort", end, { once: true });
-      });
+    if (this.events.length === 0) await waitFor(new Promise<void>((resolve) => (this.wake = resolve)), quietMs, signal);
     return signal.aborted ? undefined : (this.events.shift() ?? { kind: "HEARTBEAT" });
   }
 }

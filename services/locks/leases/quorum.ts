@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import Redlock, { type Lock } from "redlock";
 import { RedisFailure } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
+import { until } from "../../model/waiting.js";
 import { type LockEntry, soloPath } from "./entry.js";
 import { type LockRow, type LockServer, parseRow, type Reply, textOf, tuplesOf } from "./server.js";
 import type { Target } from "./target.js";
@@ -255,7 +255,7 @@ export class Quorum {
 
   /** Resolves once `isSo` holds for a majority of the servers. */
   async reached(isSo: (server: LockServer) => boolean): Promise<void> {
-    while (this.servers.filter(isSo).length < this.majority) await sleep(REACHED_STEP_MS);
+    await until({ pauseMs: REACHED_STEP_MS }, () => this.servers.filter(isSo).length >= this.majority);
   }
 
   /** The time by the median of the servers' clocks, in microseconds. If one of them is set, ranks stay comparable. */

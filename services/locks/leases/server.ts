@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis, RedisOptions } from "ioredis";
 import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
+import { SingleFlight } from "../../model/serial.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
 import type { LockEntry, Owner } from "./entry.js";
@@ -78,7 +79,7 @@ export class LockServer {
   private silent = false;
   private silentFromMs = 0;
   private connections = 0;
-  private blessing: Promise<void> | undefined;
+  private readonly blessing = new SingleFlight();
   private readonly eventListeners = new Set<EventListener>();
   private isClosed = false;
   private readonly clock = new Clock();
@@ -240,11 +241,7 @@ export class LockServer {
 
   /** Lets the server vote as soon as that is safe: when no lease that it may have forgotten can still be held. */
   private bless(): void {
-    this.blessing ??= this.untilBlessed()
-      .catch((error: Error) => this.onError(error))
-      .finally(() => {
-        this.blessing = undefined;
-      });
+    void this.blessing.run(() => this.untilBlessed().catch((error: Error) => this.onError(error)));
   }
 
   private async untilBlessed(): Promise<void> {

@@ -1,5 +1,6 @@
 import { LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
+import { waitFor } from "../../model/waiting.js";
 import type { State } from "./entry.js";
 import type { Quorum } from "./quorum.js";
 import { type LockRow, type LockServer, parseRow } from "./server.js";
@@ -45,10 +46,7 @@ export async function listAll({ servers, majority }: Quorum): Promise<LockRow[]>
   const all = Promise.all(asked);
   await Promise.race([enough.promise, all]);
   if (lists.length < majority) throw new LockUnavailableError({ path: "" }, failure);
-  const late = Promise.withResolvers<void>();
-  const timer = setTimeout(late.resolve, OTHERS_MS);
-  await Promise.race([all, late.promise]);
-  clearTimeout(timer);
+  await waitFor(all, OTHERS_MS);
   return agreed([...lists], majority);
 }
 

@@ -1,3 +1,4 @@
+import { waitFor } from "../../model/waiting.js";
 import type { LockEntry, Owner } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
 import type { LockServer } from "./server.js";
@@ -89,16 +90,6 @@ export class Waiter {
   async sleep(msMax: number, signal: AbortSignal): Promise<void> {
     if (this.isWoken || signal.aborted) return;
     this.hasSlept = true;
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        clearTimeout(timer);
-        signal.removeEventListener("abort", end);
-        this.endSleep = undefined;
-        resolve();
-      };
-      const timer = setTimeout(end, msMax);
-      this.endSleep = end;
-      signal.addEventListener("abort", end, { once: true });
-    });
+    await waitFor(new Promise<void>((resolve) => (this.endSleep = resolve)), msMax, signal);
   }
 }

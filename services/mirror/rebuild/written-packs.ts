@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../../model/waiting.js";
 import type { Note, Workplace } from "./workplace.js";
 
 /** How much writing a kill may undo, besides the packs that are under way. */
@@ -29,7 +29,7 @@ export class WrittenPacks implements AsyncDisposable {
   private async keep(): Promise<void> {
     const { signal } = this.ended;
     while (!signal.aborted || this.isAhead) {
-      await sleep(NOTE_MS, undefined, { signal }).catch(() => undefined);
+      await pause(NOTE_MS, signal);
       if (!this.isAhead) continue;
       this.isAhead = false;
       const written = { ...this.written };

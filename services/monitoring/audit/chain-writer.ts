@@ -1,4 +1,5 @@
 import { incarnationBytes } from "../../model/operation.js";
+import { SingleFlight } from "../../model/serial.js";
 import { encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
 import { isSpending, orFromReserve, unlessFull } from "../../volume/spending.js";
 import { type Handle, succeeded, type Volume } from "../../volume/volume.js";
@@ -35,7 +36,7 @@ export class ChainWriter implements AsyncDisposable {
   private readonly groups: Group[] = [];
   private segment = { leaf: "", sizeBytes: 0, untilMs: Number.NEGATIVE_INFINITY, lastMs: 0 };
   private file: { readonly leaf: string; readonly handle: Handle } | undefined;
-  private writing: Promise<void> | undefined;
+  private readonly writing = new SingleFlight();
 
   constructor(
     private readonly volume: Volume,
@@ -84,12 +85,10 @@ export class ChainWriter implements AsyncDisposable {
    */
   async flush(isFreeing = false): Promise<void> {
     for (const { sequence } = this; this.durableSequence < sequence; ) {
-      const isOwn = !this.writing;
+      const isOwn = !this.writing.underWay;
       const maySpend = isFreeing || this.durableSequence === 0;
-      this.writing ??= (maySpend ? orFromReserve(() => this.writeAnywhere()) : this.writeNext()).finally(() => {
-        this.writing = undefined;
-      });
-      await (isOwn || !isFreeing ? this.writing : this.writing.catch(unlessFull));
+      const written = this.writing.run(() => (maySpend ? orFromReserve(() => this.writeAnywhere()) : this.writeNext()));
+      await (isOwn || !isFreeing ? written : written.catch(unlessFull));
     }
   }
 

@@ -1,5 +1,5 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { inSlices } from "../../model/event-loop.js";
+import { pause } from "../../model/waiting.js";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
 import { CHAIN, decodeEntry, type Removal } from "./entry.js";
 import type { RecordedCall } from "./listing.js";
@@ -59,7 +59,7 @@ export class Follower {
         if (this.isUnread({ chain: chain.name, sequence: chain.last.lastSequence, lastMs: chain.last.lastMs }))
           for await (const followed of this.readOn(chain)) yield { position: this.position, followed };
       this.forget(chains, startMs);
-      await sleep(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+      if (!(await pause(pollMs, signal))) throw signal.reason;
     }
   }
 

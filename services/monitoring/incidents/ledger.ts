@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { SingleFlight } from "../../model/serial.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { Incident } from "./incident.js";
@@ -32,7 +33,7 @@ interface Leaf {
 export class Ledger {
   /** What was read from each file. As files never change, one read is enough. */
   private readonly read = new Map<string, Leaf | undefined>();
-  private reading: Promise<readonly LedgerEntry[]> | undefined;
+  private readonly reading = new SingleFlight<readonly LedgerEntry[]>();
   private made = false;
 
   constructor(
@@ -52,10 +53,7 @@ export class Ledger {
 
   /** All incidents, newest first. */
   all(): Promise<readonly LedgerEntry[]> {
-    this.reading ??= this.readAll().finally(() => {
-      this.reading = undefined;
-    });
-    return this.reading;
+    return this.reading.run(() => this.readAll());
   }
 
   private name(leaf: string) {

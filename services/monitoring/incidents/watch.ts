@@ -1,3 +1,5 @@
+import { abandoning } from "../../model/abandoning.js";
+import { waitFor } from "../../model/waiting.js";
 import type { Incident } from "./incident.js";
 import type { Incidents } from "./incidents.js";
 import { KEPT_PART, type LedgerEntry } from "./ledger.js";
@@ -74,7 +76,7 @@ export async function* watchIncidents(
   isWanted: (incident: Incident) => boolean = () => true,
 ): AsyncGenerator<WatchedEvent> {
   const { ledger } = incidents;
-  const first = happened(await orAborted(ledger.all(), signal));
+  const first = happened(await abandoning(ledger.all(), signal));
   const resumed = Position.parse(from);
   let position = resumed ?? new Position(0, []).after(first);
   /** Names of events not to send again; never more than there are files in the directory. */
@@ -82,8 +84,11 @@ export async function* watchIncidents(
   if (!resumed) yield { position: position.toString(), event: "heartbeat" };
   let quietSinceMs = performance.now();
   for (;;) {
-    using woken = wakeUp(incidents, limits.watchPollMs, signal);
-    const entries = await orAborted(ledger.all(), signal);
+    // It listens before the volume is read, so that no record between the read and the wait is missed.
+    const woken = Promise.withResolvers<void>();
+    using _listening = { [Symbol.dispose]: incidents.listen(() => woken.resolve()) };
+    const dueMs = performance.now() + limits.watchPollMs;
+    const entries = await abandoning(ledger.all(), signal);
     const oldestMs = Math.min(...entries.map(({ recordedMs }) => recordedMs));
     // Removing old incidents leaves at least this many. With fewer, none was ever removed.
     const wasPruned = entries.length >= Math.floor(ledger.incidentsMax * KEPT_PART);
@@ -105,7 +110,7 @@ export async function* watchIncidents(
       yield { position: position.toString(), event: "heartbeat" };
       quietSinceMs = performance.now();
     }
-    await woken.promise;
+    await waitFor(woken.promise, Math.max(0, dueMs - performance.now()), signal);
     signal.throwIfAborted();
   }
 }
@@ -119,34 +124,4 @@ function happened(entries: readonly LedgerEntry[]): readonly Happened[] {
     return resolvedMs === undefined ? [begun] : [begun, { name: `${short}e`, atMs: resolvedMs, incident }];
   });
   return all.sort((left, right) => left.atMs - right.atMs);
-}
-
-/** Begins to listen before the volume is read, so that no record between the read and the wait is missed. */
-function wakeUp(incidents: Incidents, ms: number, signal: AbortSignal): Disposable & { promise: Promise<void> } {
-  const { promise, resolve } = Promise.withResolvers<void>();
-  const wake = (): void => resolve();
-  const timer = setTimeout(wake, ms);
-  const end = incidents.listen(wake);
-  signal.addEventListener("abort", wake, { once: true });
-  return {
-    promise,
-    [Symbol.dispose]: () => {
-      clearTimeout(timer);
-      end();
-      signal.removeEventListener("abort", wake);
-    },
-  };
-}
-
-/** Waits for a call to the volume, which may never return, and ends the wait when `signal` is aborted. */
-async function orAborted<T>(call: Promise<T>, signal: AbortSignal): Promise<T> {
-  signal.throwIfAborted();
-  const { promise, reject } = Promise.withResolvers<never>();
-  const leave = (): void => reject(signal.reason);
-  signal.addEventListener("abort", leave, { once: true });
-  try {
-    return await Promise.race([call, promise]);
-  } finally {
-    signal.removeEventListener("abort", leave);
-  }
 }

@@ -1,3 +1,5 @@
+import { waitFor } from "../../model/waiting.js";
+
 /** How long a report or an export waits for one answer. */
 const WAIT_MS_MAX = 2_000;
 const PAUSE_MS_MAX = 3_600_000;
@@ -12,7 +14,7 @@ export class Probe<T> {
   private last: Probed<T> | undefined;
   private dueMs = 0;
   private isAsking = false;
-  private waited: Promise<void> = Promise.resolve();
+  private waited: Promise<unknown> = Promise.resolve();
 
   /** An answer is used again for `pauseFactor` times as long as it took, and then until there is a newer one. */
   constructor(
@@ -23,10 +25,7 @@ export class Probe<T> {
   /** Undefined when the question failed, or has no answer in time. */
   async read(): Promise<Probed<T> | undefined> {
     if (!this.isAsking && performance.now() >= this.dueMs)
-      this.waited = new Promise((resolve) => {
-        setTimeout(resolve, WAIT_MS_MAX).unref();
-        void this.refresh().then(resolve);
-      });
+      this.waited = waitFor(this.refresh(), WAIT_MS_MAX, undefined, false);
     await this.waited;
     return this.isAsking && this.pauseFactor === 0 ? undefined : this.last;
   }

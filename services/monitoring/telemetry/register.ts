@@ -6,8 +6,8 @@
  * the same (`rpc.ts`).
  */
 import { register } from "node:module";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
+import { waitFor } from "../../model/waiting.js";
 import { exportFailures } from "./export-failures.js";
 import { spanBudget } from "./span-budget.js";
 
@@ -30,10 +30,7 @@ let shutdown: () => Promise<void> = async () => undefined;
 
 /** Exports what is left, for a bounded time, and stops. Never throws, so that telemetry cannot disturb a shutdown. */
 export async function shutdownTelemetry(): Promise<void> {
-  const timer = new AbortController();
-  const limit = sleep(FLUSH_MS_MAX, undefined, { signal: timer.signal }).catch(() => undefined);
-  await Promise.race([shutdown().catch(() => undefined), limit]);
-  timer.abort();
+  await waitFor(shutdown(), FLUSH_MS_MAX).catch(() => undefined);
 }
 
 /** Whether `signal` is exported. An exporter without an endpoint uses the default one of OTLP. */

@@ -1,5 +1,6 @@
 import { decodeTime } from "ulid";
 import type { DependencyReport } from "../../model/dependency-report.js";
+import { SingleFlight } from "../../model/serial.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import type { Incidents } from "../incidents/incidents.js";
 import type { Endpoint, Refusal } from "./endpoint.js";
@@ -36,8 +37,8 @@ export class Webhook {
   private readonly taken = new Set<string>();
   private readonly startMs = Math.floor(Date.now() - performance.now());
   private pausedUntilMs = 0;
-  private sending: Promise<void> | undefined;
-  private looking: Promise<void> | undefined;
+  private readonly sending = new SingleFlight();
+  private readonly looking = new SingleFlight();
 
   constructor(
     private readonly endpoint: Endpoint,
@@ -55,19 +56,13 @@ export class Webhook {
 
   /** Sends what is due, and looks for more. Neither waits for the other, since both volume and receiver may hang. */
   async tick(): Promise<void> {
-    this.sending ??= this.send().finally(() => {
-      this.sending = undefined;
-    });
-    if (this.looking) return;
-    this.looking = this.look().finally(() => {
-      this.looking = undefined;
-    });
-    await this.looking;
+    void this.sending.run(() => this.send());
+    if (!this.looking.underWay) await this.looking.run(() => this.look());
   }
 
   /** Sends what is due a last time, and notes it. Another replica sends the rest. */
   async close(): Promise<void> {
-    await Promise.allSettled([this.sending, this.looking]);
+    await Promise.allSettled([this.sending.underWay, this.looking.underWay]);
     await this.look();
     await this.send();
     await this.note();

@@ -1,7 +1,7 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { Cache } from "../../memory/cache.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
+import { until } from "../../model/waiting.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";
@@ -32,13 +32,11 @@ export class Chains {
     });
     if (found?.change.revision !== revision) return undefined;
     if (this.proven.get(keyOf(path, operation))) return found;
-    for (let look = 1; ; look++) {
-      const head = await this.revisions.head(path);
-      if (head && head.change.revision >= revision)
-        return (await this.leadsTo(head, operation, revision)) ? found : undefined;
-      if (look === LOOKS_MAX) return undefined;
-      await sleep(LOOK_MS);
-    }
+    const head = await until({ attemptsMax: LOOKS_MAX, pauseMs: LOOK_MS }, async () => {
+      const now = await this.revisions.head(path);
+      return now && now.change.revision >= revision && now;
+    });
+    return head && (await this.leadsTo(head, operation, revision)) ? found : undefined;
   }
 
   /** When `operation` changed `path`; 0 if its record cannot be found. */

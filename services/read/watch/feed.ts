@@ -7,6 +7,7 @@ import {
   sameLog,
 } from "../../index/redis/changes.js";
 import type { Emitter } from "../../model/emitter.js";
+import { waitFor } from "../../model/waiting.js";
 
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
 export interface FeedListener {
@@ -60,10 +61,7 @@ export class Feed {
     this.listeners.add(listener);
     const end = (): void => void this.listeners.delete(listener);
     this.running ??= this.follow();
-    const left = Promise.withResolvers<void>();
-    signal.addEventListener("abort", () => left.resolve(), { once: true });
-    if (signal.aborted) left.resolve();
-    await Promise.race([this.begun.promise, left.promise]);
+    await waitFor(this.begun.promise, Infinity, signal);
     if (!this.position) {
       end();
       throw signal.reason;

@@ -1,4 +1,5 @@
 import type { ChangeHint, FeedPosition } from "../../index/redis/changes.js";
+import { waitFor } from "../../model/waiting.js";
 import type { FeedListener } from "./feed.js";
 import { covers, type WatchScope } from "./scope.js";
 
@@ -50,12 +51,7 @@ export class Inbox implements FeedListener {
     if (this.waiting.length > 0 || signal.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wake = resolve;
-    const timer = setTimeout(resolve, ms);
-    const leave = (): void => resolve();
-    signal.addEventListener("abort", leave, { once: true });
-    await promise;
-    signal.removeEventListener("abort", leave);
-    clearTimeout(timer);
+    await waitFor(promise, ms, signal);
     this.wake = undefined;
   }
 }

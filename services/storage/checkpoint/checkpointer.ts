@@ -1,3 +1,4 @@
+import { Serial } from "../../model/serial.js";
 import type { Journals } from "../journal/journals.js";
 import type { OpenOperations } from "../journal/open-operations.js";
 import type { Checkpoint } from "../journal/record.js";
@@ -21,7 +22,7 @@ export class Checkpointer {
   private vouched = { barrier: 0, sequence: 0 };
   private instant: Checkpoint["instant"];
   private last: JournalEnd = { sequence: 0, segment: 1, offset: 0, bytes: 0 };
-  private writing: Promise<void> = Promise.resolve();
+  private readonly writes = new Serial();
   private dueMs: number | undefined;
 
   constructor(
@@ -63,8 +64,7 @@ export class Checkpointer {
 
   /** Writes a checkpoint if anything is new, after the one under way. */
   run(which: "next" | "final" = "next"): Promise<void> {
-    this.writing = this.writing.catch(() => undefined).then(() => this.write(which));
-    return this.writing;
+    return this.writes.run(() => this.write(which));
   }
 
   private async write(which: "next" | "final"): Promise<void> {

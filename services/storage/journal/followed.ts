@@ -1,4 +1,5 @@
 import { type IncarnationId, partsOf } from "../../model/operation.js";
+import { Serial } from "../../model/serial.js";
 import type { Volume } from "../../volume/volume.js";
 import { FrameType } from "./frame.js";
 import { JOURNAL_START, journalDirectory, segmentOf } from "./position.js";
@@ -19,7 +20,7 @@ export class Followed {
   private first = 0;
   private followedFrom = 0;
   /** Looks run one after the other, because they share the readers. */
-  private looking: Promise<unknown> = Promise.resolve();
+  private readonly looks = new Serial();
 
   constructor(
     private readonly volume: Volume,
@@ -42,10 +43,7 @@ export class Followed {
   /** Where the record of operation `sequence` is; undefined when the journal holds none so far. */
   find(sequence: number): Promise<RecordLocation | undefined> {
     const known = this.table.get(sequence);
-    if (known) return Promise.resolve(known);
-    const found = this.looking.catch(() => undefined).then(() => this.look(sequence));
-    this.looking = found;
-    return found;
+    return known ? Promise.resolve(known) : this.looks.run(() => this.look(sequence));
   }
 
   private async look(sequence: number): Promise<RecordLocation | undefined> {

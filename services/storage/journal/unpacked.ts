@@ -1,6 +1,7 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
+import { coalesced } from "../../model/serial.js";
 import { JOURNAL_START, type Mark } from "./position.js";
 import type { Scans } from "./scans.js";
 
@@ -29,9 +30,8 @@ const isAborted = ({ operation, decider }: UnpackedChange, aborted: ReadonlySet<
 export class Unpacked {
   /** Weak, because it may be large and is rarely needed. */
   private survey: WeakRef<Survey> | undefined;
-  private reading: Promise<unknown> = Promise.resolve();
-  /** The reading that has not begun yet. Callers share it, since it will find all that they can know of. */
-  private next: Promise<Survey> | undefined;
+  /** Callers share the reading that has not begun yet, since it will find all that they can know of. */
+  private readonly current = coalesced(() => this.readOn());
 
   constructor(private readonly journals: Scans) {}
 
@@ -54,15 +54,6 @@ export class Unpacked {
       if (selects(path))
         for (const change of changes) if (!isAborted(change, aborted)) found.set(change.operation, change.timeMs);
     return found;
-  }
-
-  private current(): Promise<Survey> {
-    this.next ??= this.reading.then(() => {
-      this.next = undefined;
-      return this.readOn();
-    });
-    this.reading = this.next.catch(() => undefined);
-    return this.next;
   }
 
   private async readOn(): Promise<Survey> {

@@ -1,4 +1,5 @@
 import type { Intent } from "../../model/operation-request.js";
+import { SingleFlight } from "../../model/serial.js";
 import type { Reserve } from "../../volume/reserve.js";
 import { isFull, orFromReserve } from "../../volume/spending.js";
 import type { Submission, Submit } from "./submit.js";
@@ -15,18 +16,15 @@ const isFreeing = ({ intents, large }: Submission): boolean =>
  * earlier deletes have taken for their batons and records.
  */
 export function withReserve(reserve: Reserve, submit: Submit, compact: () => Promise<void>): Submit {
-  let compacting: Promise<void> | undefined;
+  const compacting = new SingleFlight();
   const free: Submit = async (wanted, onBegin) => {
     const attempt = () => orFromReserve(() => submit(wanted, onBegin));
     try {
       return await attempt();
     } catch (error) {
       if (!isFull(error) || !reserve.isShort) throw error;
-      compacting ??= compact().finally(() => {
-        compacting = undefined;
-      });
       // The caller learns of a lack of room from the second attempt, and the background run reports any other failure.
-      await compacting.catch(() => undefined);
+      await compacting.run(compact).catch(() => undefined);
       return await attempt();
     }
   };
