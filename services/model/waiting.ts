@@ -1,5 +1,4 @@
-/** The ways to wait and to try again. All use the timers and the clock that the simulation replaces. */
-import { setTimeout as sleep } from "node:timers/promises";
+/** The ways to wait and to try again. All use the global timers and the clock, which tests and the simulation replace. */
 
 /** How long `until` and `retry` go on. The first attempt is always made, and none is cut short. */
 export interface Patience {
@@ -17,8 +16,10 @@ export interface Patience {
 type Look<T> = (attempt: number) => T | undefined | false | Promise<T | undefined | false>;
 
 /** Resolves to true after `ms`, or to false as soon as `signal` is aborted. */
-export const pause = (ms: number, signal?: AbortSignal, ref = true): Promise<boolean> =>
-  sleep(ms, true, { signal, ref }).catch(() => false);
+export async function pause(ms: number, signal?: AbortSignal, ref = true): Promise<boolean> {
+  await waitFor(new Promise(() => undefined), ms, signal, ref);
+  return !signal?.aborted;
+}
 
 /** Calls `look` until it finds something other than undefined or false. Undefined when the patience has ended. */
 export function until<T>(patience: Patience & { attemptsMax?: never; msMax?: never }, look: Look<T>): Promise<T>;
