@@ -4,8 +4,6 @@ import { setMaxListeners } from "node:events";
 import { pino } from "pino";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
-import { memory } from "./memory/budget.js";
-import { govern } from "./memory/governor.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { runRecover } from "./replica/recover-command.js";
@@ -14,7 +12,6 @@ import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
 import { Replica } from "./replica/replica.js";
 import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
-import { trim } from "./volume/allocator.js";
 import { asControlOwner } from "./volume/control-owner.js";
 import { pulse } from "./volume/pulse.js";
 
@@ -45,7 +42,6 @@ function exit(code: number): never {
 
 async function serve(config: Config): Promise<void> {
   const log = pino({ level: config.logLevel });
-  govern(memory, config.memoryBytesMax, trim);
 
   const leave = (reason: string): void => {
     log.fatal({ reason }, "leaving at once; start again to recover");

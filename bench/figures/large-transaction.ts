@@ -1,5 +1,7 @@
+import { MEMORY_BYTES_DEFAULT } from "../../services/memory/budget.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { pathToFileURL } from "node:url";
 import { TREE_PATHS_MAX } from "@safefile/client";
 import { MAIN, NODE } from "../../test/support/cli.js";
 import { contentOf } from "../contender.js";
@@ -23,12 +25,15 @@ function makeTree(root: string): void {
   }
 }
 
-/** One transaction at the limit: the replica's memory, and what callers that write elsewhere notice of it. */
+/** One transaction at the limit, beside a mirror: the replica's memory, and what callers that write elsewhere notice of it. */
 export const largeTransaction: Measure = async (cleanup, directory) => {
   const tree = path.join(directory, "tree");
   makeTree(tree);
   await run({ command: ["sync", "-f", directory] });
-  const { clients, replicas } = await startSafefile({ cleanup, directory }, 1);
+  const mirror = path.join(directory, "mirror");
+  mkdirSync(mirror);
+  const env = { SAFEFILE_MIRROR_URL: pathToFileURL(mirror).href, SAFEFILE_MIRROR_MS: "60000" };
+  const { clients, replicas } = await startSafefile({ cleanup, directory }, 1, env);
   const [{ pid, address }] = replicas as [(typeof replicas)[number]];
   /** The p99 of small writes, in milliseconds, for as long as `work` takes. */
   const beside = async <T>(work: Promise<T>) => {
@@ -55,11 +60,12 @@ export const largeTransaction: Measure = async (cleanup, directory) => {
   const { result, p99Ms, maxMs } = await beside(
     timed(0, { command: [NODE, MAIN, "--address", address, "sync", tree, "tree"] }),
   );
+  await clients[0]!.waitForMirror();
   const replicaMiB = (await usageOf(pid))?.maxRssMiB ?? Number.NaN;
   await run({ command: ["diff", "-rq", tree, path.join(directory, "volume/tree")] });
   return [
     { what: `\`sync\` of ${PATHS.toLocaleString("en")} new paths`, value: `${digits(result.seconds)} s` },
-    { what: "highest memory of the replica", value: `${Math.round(replicaMiB)} MiB, goal 400` },
+    { what: "highest memory of the replica, until the mirror has all", value: `${Math.round(replicaMiB)} MiB, budget ${MEMORY_BYTES_DEFAULT / 2 ** 20}` },
     { what: "highest memory of the command", value: `${Math.round(result.maxRssMiB)} MiB` },
     ...figures,
     {

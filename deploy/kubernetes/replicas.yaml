@@ -69,7 +69,8 @@ spec:
             preStop:
               exec: { command: [sleep, "5"] }
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+            # The replica stays within memoryBytesMax, 512 MiB. The limit also has room for two parsers.
+            requests: { cpu: 500m, memory: 640Mi }
             limits: { memory: 2Gi }
           volumeMounts:
             - { name: data, mountPath: /data }

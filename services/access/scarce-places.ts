@@ -47,6 +47,8 @@ export const SCARCE_PLACES = {
   operations: { what: "operations under way", limit: "operationsMax", share: "strict" },
   // Small transactions still fit beside one of the largest size.
   treePaths: { what: "paths of large transactions", limit: TREE_PATHS_MAX + 30_000, share: "lent" },
+  // memory/consumers.ts says what draws on it.
+  memory: { what: "KiB of memory for calls", limit: "callKibMax", setting: "memoryBytesMax", share: "lent" },
   reads: {
     what: "reads under way",
     limit: "readsMax",

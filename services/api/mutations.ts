@@ -1,3 +1,4 @@
+import { drawFor } from "../access/call-memory.js";
 import type { MutationResult } from "#gen/common_pb.js";
 import { ContentRejectedError, DrainingError, LockLostError, type SafeOperationError } from "../errors/index.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
@@ -45,6 +46,8 @@ export const plain = { source: undefined, mode: undefined, precondition: UNCONDI
 /** For these changes, the caller has sent the whole content or has the right to read it at its source. */
 const KNOWN_CONTENT: ReadonlySet<Intent["kind"]> = new Set(["WRITE", "COPY", "MOVE"]);
 
+const HELD_BYTES_MIN = 32 * 1024;
+
 /** What all handlers that change files share. */
 export class Mutations {
   constructor(
@@ -69,6 +72,11 @@ export class Mutations {
   enter(): void {
     const refusal = this.gate.refusal();
     if (refusal) throw refusal;
+  }
+
+  /** Counts the data of a request until its answer. Throws when the replica has no memory for it. */
+  hold(sizeBytes: number, { rights, caller }: CallContext): Disposable | undefined {
+    return sizeBytes < HELD_BYTES_MIN ? undefined : drawFor(rights.permit(caller), "writes", sizeBytes);
   }
 
   get isDraining(): boolean {

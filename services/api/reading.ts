@@ -1,3 +1,5 @@
+import { OWN_WORK } from "../access/shares.js";
+import { awaitMemory } from "../access/call-memory.js";
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
@@ -17,6 +19,9 @@ import type { Several } from "./grpc/answer-stream.js";
 import { canonicalPath } from "./grpc/canonical-path.js";
 import { checkPosition, refuse } from "./grpc/fields.js";
 import { toFileInfo, toRevision } from "./grpc/messages.js";
+
+/** A read up to this size never waits for memory. */
+const SHORT_BYTES_MAX = 64 * 1024;
 
 /** One message of a download: the oneof that ReadFile and ReadRevision share. */
 export interface DownloadMessage {
@@ -75,7 +80,7 @@ export class Reading {
     const [from, to] = within(range, info.sizeBytes);
     yield headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
     const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
-    const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), from, digest);
+    const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), [from, to], digest);
     const sha256 = digest?.digest();
     // By its attributes the file is the head, but its bytes differ: it was damaged on the disk.
     if (sha256 && info.sha256 && !sameBytes(sha256, info.sha256))
@@ -111,7 +116,7 @@ export class Reading {
     const [from, to] = within(range, content.sizeBytes);
     yield headerOf({ revision: toRevision(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
     try {
-      const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), from);
+      const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), [from, to]);
       // The store has compared these bytes with the digest.
       yield trailerOf(sentBytes, from === 0 && to === content.sizeBytes ? content.sha256 : undefined);
     } catch (error) {
@@ -125,7 +130,7 @@ export class Reading {
     const sizeBytes = BigInt(size);
     yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings });
     const digest = createHash("sha256");
-    const sentBytes = yield* chunksOf(chunks, 0, digest);
+    const sentBytes = yield* chunksOf(chunks, [0, size], digest);
     yield trailerOf(sentBytes, digest.digest());
   }
 }
@@ -142,9 +147,11 @@ const headerOf = (header: MessageInitShape<typeof ContentHeaderSchema>): Downloa
 /** Returns how many bytes were sent. */
 async function* chunksOf(
   source: AsyncIterable<Uint8Array>,
-  from: number,
+  [from, to]: readonly [number, number],
   digest?: Hash,
 ): AsyncGenerator<DownloadMessage, number> {
+  // `readsMax` gives each identity its share of downloads.
+  using _drawn = to - from > SHORT_BYTES_MAX ? await awaitMemory(OWN_WORK, "downloads", 1) : undefined;
   let offset = from;
   for await (const data of source) {
     digest?.update(data);

@@ -5,7 +5,8 @@ export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
 export const PLANNED = 0.9;
 const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
 /** In a budget that hardly holds the process, work and caches still get this part. */
-const ROOM_MIN = 1 / 8;
+const ROOM_MIN = 1 / 4;
+const FOR_CALLS = 7 / 8;
 
 /** Memory that some work holds, until it is disposed of. */
 export interface Drawn extends Disposable {
@@ -29,11 +30,16 @@ export class Budget {
   private readonly caches = new Set<WeakRef<Shrinking>>();
   private readonly collected = new FinalizationRegistry<WeakRef<Shrinking>>((cache) => this.caches.delete(cache));
 
-  constructor(public bytesMax = MEMORY_BYTES_DEFAULT) {}
+  constructor(public bytesMax: number) {}
 
   /** What work and caches may take together. */
   get roomBytes(): number {
     return Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, ROOM_MIN * this.bytesMax);
+  }
+
+  /** What calls may take of that. Background work always finds the rest. */
+  get callBytesMax(): number {
+    return FOR_CALLS * this.roomBytes;
   }
 
   get freeBytes(): number {
@@ -45,6 +51,7 @@ export class Budget {
     return !this.isTight && WORK[name].unitBytes <= this.freeBytes;
   }
 
+  /** Never refuses. Calls draw through `drawFor` (access/shares.ts), which does. */
   draw(name: keyof typeof WORK, units = 1): Drawn {
     let heldBytes = 0;
     const resize = (wanted: number): void => {
@@ -72,5 +79,5 @@ export class Budget {
   }
 }
 
-/** The budget of this process. */
-export const memory = new Budget();
+/** The budget of this process. It has no limit until a replica governs it. */
+export const memory = new Budget(Number.POSITIVE_INFINITY);

@@ -54,20 +54,39 @@ export const CACHES = {
   headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
   receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },
   provenChanges: { what: "changes that watches have checked", ...per("change", 250), limit: 100_000 },
+  sentRevisions: { what: "what each watch has sent last", ...per("path", 200, Infinity), limit: 10_000 },
   // The names wait for the call for the next page.
   listings: { what: "sorted names of large directories", ...per("entry", 100, 30_000), limit: "listEntriesMax" },
   reportPages: { what: "sums of the pages of reports", ...inBytes, limit: 16 * MIB },
 } as const satisfies Record<string, CacheKind>;
 
 export interface WorkKind extends Consumer {
-  /** Background work is never refused and never waits, because calls may be waiting for it. */
-  readonly atLimit: "takes smaller steps" | "goes on";
+  readonly atLimit: string;
 }
 
-/** The buffers and tables of calls and of background work. */
-export const WORK = {
-  treePaths: { what: "large transactions", unit: "path", unitBytes: 720, atLimit: "goes on" },
-  compaction: { what: "compaction", unit: "step", unitBytes: 80 * MIB, atLimit: "takes smaller steps" },
-  rewrite: { what: "merges and rewrites of packs", unit: "path", unitBytes: KIB, atLimit: "goes on" },
-  capture: { what: "captures, also for snapshots", unit: "capture", unitBytes: 56 * MIB, atLimit: "goes on" },
+const refused = { atLimit: "is refused" } as const;
+const waits = { atLimit: "waits up to 30 s, and is then refused" } as const;
+
+/** The buffers and tables of calls and jobs. They are a scarce place, of which each identity has a share (access/shares.ts). */
+export const CALLS = {
+  // Smaller ones are bounded by `operationsMax`.
+  writes: { what: "a write, append, patch or transaction from 32 KiB on", unit: "byte", unitBytes: 1, ...refused },
+  uploads: { what: "an upload, with its read-ahead", unit: "byte of `receiveWindowBytes`", unitBytes: 1.25, ...waits },
+  downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
+  diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
+  treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
+  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 720, ...refused },
+  imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...refused },
+  exports: { what: "an export", unit: "entry", unitBytes: 600, ...refused },
+  usage: { what: "the answer of `du`", unit: "row", unitBytes: 300, ...refused },
+  purges: { what: "a purge", unit: "revision", unitBytes: 400, ...refused },
 } as const satisfies Record<string, WorkKind>;
+
+/** Background work is never refused and never waits for memory, because calls may be waiting for it. */
+export const BACKGROUND = {
+  compaction: { what: "compaction", unit: "step", unitBytes: 80 * MIB, atLimit: "takes a quarter of a step" },
+  rewrite: { what: "a merge or rewrite of packs", unit: "path", unitBytes: KIB, atLimit: "goes on" },
+  capture: { what: "a capture, also for a snapshot", unit: "capture", unitBytes: 56 * MIB, atLimit: "goes on" },
+} as const satisfies Record<string, WorkKind>;
+
+export const WORK = { ...CALLS, ...BACKGROUND };

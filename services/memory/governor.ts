@@ -9,7 +9,6 @@
 import { setFlagsFromString } from "node:v8";
 import { type Budget, PLANNED } from "./budget.js";
 
-const LOOK_MS = 100;
 const TIGHT = 3 / 4;
 /** By how many percent the heap may grow between two collections. With half, a write takes a fifth more CPU time. */
 const GROWTH = { min: 20, max: 100, step: 10 };
@@ -69,10 +68,10 @@ export class Governor {
   }
 }
 
-/** Governs this process from now on. */
-export function govern(budget: Budget, memoryBytesMax: number, trim: Runtime["trim"]): void {
+/** Sets the budget of this process. The scheduler lets the governor look ten times a second. */
+export function governorOf(budget: Budget, memoryBytesMax: number, trim: Runtime["trim"]): Governor {
   budget.bytesMax = budgetBytesOf(memoryBytesMax);
-  const governor = new Governor(budget, {
+  return new Governor(budget, {
     usage: () => process.memoryUsage(),
     nowMs: () => performance.now(),
     letHeapGrow: (percent) => setFlagsFromString(`--heap-growing-percent=${percent}`),
@@ -80,5 +79,4 @@ export function govern(budget: Budget, memoryBytesMax: number, trim: Runtime["tr
     collect: () => globalThis.gc?.(),
     trim,
   });
-  setInterval(() => governor.look(), LOOK_MS).unref();
 }

@@ -25,6 +25,8 @@ export interface UsageRequest {
   readonly depth: number;
   /** Whether files get rows, too. */
   readonly hasFiles: boolean;
+  /** Hears how many rows are in memory, and throws if they are too many. */
+  readonly onSize?: (count: number) => void;
 }
 
 /** Adds up the live files and the history of one tree, by path. It keeps the rows in memory, and the shares of one pack. */
@@ -154,6 +156,7 @@ export class TreeUsage {
     if (known) return known;
     if (path !== this.request.tree) this.rowAt(parentOf(path as FilePath)).isDirectory = true;
     if (this.rows.size >= ROWS_MAX) throw new LimitExceededError({ field: "depth", limit: `${ROWS_MAX} rows` });
+    this.request.onSize?.(this.rows.size + 1);
     const row = {
       path,
       isDirectory: false,

@@ -1,3 +1,6 @@
+import { trim } from "../volume/allocator.js";
+import { governorOf } from "../memory/governor.js";
+import { memory } from "../memory/budget.js";
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { SafeOperationError } from "../errors/index.js";
@@ -28,8 +31,10 @@ export class Upkeep {
     const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
     const { history } = engine;
     const deadlocks = new Deadlocks(engine.leases, this.config);
+    const governor = governorOf(memory, this.config.memoryBytesMax, trim);
     return {
       ...components.monitoring.chores,
+      "the governor of memory": () => governor.look(),
       "reading the files of settings": () => components.files.look(),
       "the check of open calls": () => components.server.calls.recheck(),
       "the search for deadlocks": async (signal) => {

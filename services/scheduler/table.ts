@@ -43,6 +43,12 @@ export const PERIODIC = {
     from: "built",
     until: "close",
   },
+  "the governor of memory": {
+    does: "shrinks caches and garbage, so that the replica stays within `memoryBytesMax`",
+    every: [100],
+    from: "built",
+    until: "exit",
+  },
   "reading the files of settings": {
     does: "takes up changed certificates, identities, policies and rules",
     every: [10_000],

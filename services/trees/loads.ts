@@ -1,6 +1,6 @@
+import { drawFor } from "../access/call-memory.js";
 import { type Permit, Shares } from "../access/shares.js";
 import { TreeLimitError } from "../errors/index.js";
-import { memory } from "../memory/budget.js";
 import { type Load, TREE_NAMES_MAX, TREE_PATHS_MAX } from "../model/large-change.js";
 
 /** What a transaction counts besides its paths, for its buffers and open files. */
@@ -14,11 +14,12 @@ export const pathLimitError = (field: string): TreeLimitError =>
 /** Counts what the large transactions of a replica hold in memory. */
 export class Loads {
   private readonly paths = new Shares("treePaths", {});
-  private readonly drawn = memory.draw("treePaths", 0);
 
   /** The load of one transaction, until it is disposed of. Throws when the replica has too much. */
   begin(permit: Permit): Load & Disposable {
-    const held = this.paths.take(permit, OWN_PATHS);
+    using taken = new DisposableStack();
+    const held = [taken.use(this.paths.take(permit, OWN_PATHS)), taken.use(drawFor(permit, "treePaths", OWN_PATHS))];
+    const kept = taken.move();
     let [paths, characters] = [0, 0];
     const count = (morePaths: number, moreCharacters: number): void => {
       paths += morePaths;
@@ -26,8 +27,7 @@ export class Loads {
       if (paths > TREE_PATHS_MAX) throw pathLimitError("operations");
       if (characters > TREE_NAMES_MAX)
         throw new TreeLimitError({ field: "operations", limit: `${TREE_NAMES_MAX >> 20} MiB of names and attributes` });
-      held.resize(OWN_PATHS + Math.max(paths, Math.ceil(characters / CHARACTERS_IN_PATH)));
-      this.drawn.resize(this.paths.total);
+      for (const each of held) each.resize(OWN_PATHS + Math.max(paths, Math.ceil(characters / CHARACTERS_IN_PATH)));
     };
     return {
       add: (path, more = 0) => count(1, path.length + more),
@@ -36,10 +36,7 @@ export class Loads {
         const marked = { paths, characters };
         return { [Symbol.dispose]: () => count(marked.paths - paths, marked.characters - characters) };
       },
-      [Symbol.dispose]: () => {
-        held[Symbol.dispose]();
-        this.drawn.resize(this.paths.total);
-      },
+      [Symbol.dispose]: () => kept.dispose(),
     };
   }
 }

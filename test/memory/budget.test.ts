@@ -16,7 +16,7 @@ function filled(budget: Budget, count: number, name: keyof typeof CACHES = "reco
 }
 
 test("I14: caches keep their own limits, and shrink together when work needs the memory", () => {
-  const budget = new Budget();
+  const budget = new Budget(512 * MIB);
   const [large, small] = [filled(budget, 80), filled(budget, 20)];
   large.set("80", 80);
   budget.fitCaches();
@@ -35,7 +35,7 @@ test("I14: caches keep their own limits, and shrink together when work needs the
 });
 
 test("I14: a cache does not grow with the age of the process: entries that nobody uses go", () => {
-  const budget = new Budget();
+  const budget = new Budget(512 * MIB);
   const [cache, lasting] = [filled(budget, 10), filled(budget, 10, "seenFiles")];
   budget.nowMs = CACHES.records.idleMs;
   cache.get("3");
@@ -52,7 +52,7 @@ test("a cache with a limit of 0 keeps nothing, and callers that ask at once shar
 });
 
 test("I14: the fuller the process, the less garbage it may keep; at the limit it halves its caches and collects", () => {
-  const budget = new Budget();
+  const budget = new Budget(512 * MIB);
   const cache = filled(budget, 64);
   const state = { rssMb: 0, nowMs: 0, percent: 0, collections: 0 };
   const governor = new Governor(budget, {

@@ -12,6 +12,7 @@ export const appendFile =
     checkDataSize(data.length, "data", mutations);
     const asked = fromAppend(data, checkMode(request.mode));
     checkSha256(request.sha256, sha256Of(data), path);
+    using _held = mutations.hold(data.length, context);
     const result = await mutations.run({ path, ...asked, hasDigest: request.sha256.length > 0 }, options, context);
     const offset = result.validatedOnly
       ? (result.file?.sizeBytes ?? 0n)

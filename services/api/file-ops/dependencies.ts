@@ -12,6 +12,7 @@ import type { Copies } from "./copies.js";
 export interface UploadCallLimits {
   readonly uploadIdleMs: number;
   readonly uploadEndRequired: boolean;
+  readonly receiveWindowBytes: number;
 }
 
 export interface WriteFilesLimits {

@@ -95,7 +95,7 @@ export class ExecuteTransaction {
     const { operations } = request;
     if (operations.length === 0 || operations.length > OPERATIONS_MAX)
       refuse("operations", `must have 1 to ${OPERATIONS_MAX} entries`);
-    this.checkSize(operations);
+    using _held = this.mutations.hold(this.checkSize(operations), context);
     this.mutations.enter();
     const steps: Step[] = [];
     for (const [at, operation] of operations.entries()) steps.push(await this.read(operation, `operations[${at}]`));
@@ -110,7 +110,7 @@ export class ExecuteTransaction {
     return deliverable(create(ExecuteTransactionResponseSchema, { result, items }));
   }
 
-  private checkSize(operations: readonly TransactionOperation[]): void {
+  private checkSize(operations: readonly TransactionOperation[]): number {
     const sizeBytes = operations.reduce((sum, { action }) => {
       if (action.case === "write" || action.case === "append") return sum + action.value.data.length;
       if (action.case === "patch") return action.value.edits.reduce((total, { data }) => total + data.length, sum);
@@ -118,6 +118,7 @@ export class ExecuteTransaction {
     }, 0);
     const { writeBytesMax } = this.mutations.limits;
     if (sizeBytes > writeBytesMax) refuse("operations", `must have at most ${writeBytesMax} bytes of data together`);
+    return sizeBytes;
   }
 
   private itemOf({ intents, path }: Step, record: OperationRecord | undefined): TransactionItem {

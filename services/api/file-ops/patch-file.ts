@@ -13,11 +13,9 @@ export const patchFile =
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromEdits(request, path);
-    checkDataSize(
-      request.edits.reduce((sum, { data }) => sum + data.length, 0),
-      "edits",
-      mutations,
-    );
+    const sizeBytes = request.edits.reduce((sum, { data }) => sum + data.length, 0);
+    checkDataSize(sizeBytes, "edits", mutations);
+    using _held = mutations.hold(sizeBytes, context);
     return create(PatchFileResponseSchema, { result: await mutations.run({ path, ...asked }, options, context) });
   };
 

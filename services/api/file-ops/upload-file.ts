@@ -1,3 +1,4 @@
+import { awaitMemory } from "../../access/call-memory.js";
 import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import type { ContentChunk, MutationResult } from "#gen/common_pb.js";
@@ -75,6 +76,8 @@ export class UploadFile {
     const options = fromOptions(header.options, this.mutations.limits);
     const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
     await wanted.check?.header(header);
+    const bufferedBytes = Math.min(this.limits.receiveWindowBytes, Number(header.sizeBytes ?? Infinity));
+    using _drawn = await awaitMemory(context.rights.permit(context.caller), "uploads", bufferedBytes, context.signal);
     const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
     const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
     return create(UploadFileResponseSchema, { result });

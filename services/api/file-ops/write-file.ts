@@ -20,6 +20,7 @@ export const writeFile =
     checkSha256(request.sha256, undefined, path);
     const hasDigest = request.sha256.length > 0;
     mutations.enter();
+    using _held = mutations.hold(request.data.length, context);
     const small = request.data.length <= mutations.limits.inlineBytesMax;
     if (small) {
       const sha256 = createHash("sha256").update(request.data).digest();

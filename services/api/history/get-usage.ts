@@ -1,3 +1,4 @@
+import { drawFor } from "../../access/call-memory.js";
 import { batchesOf } from "../../model/each.js";
 import { type Row, TreeUsage } from "../../past/tree-usage.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
@@ -12,7 +13,8 @@ export const getUsage = ({ volumeName, past }: HistoryDependencies): HistoryHand
     checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);
     if (request.depth < 0) refuse("depth", "must not be negative");
-    const usage = new TreeUsage(past, { tree, depth: request.depth, hasFiles: request.all }, context);
+    using drawn = drawFor(context.rights.permit(context.caller), "usage");
+    const usage = new TreeUsage(past, { tree, depth: request.depth, hasFiles: request.all, onSize: drawn.resize }, context);
     // A share shrinks when another path has the same bytes, and so tells of that path's content.
     const seesStore = context.rights.mayReadAll("");
     for await (const rows of batchesOf(await usage.measure(), ROWS))

@@ -1,3 +1,4 @@
+import { drawFor } from "../../access/call-memory.js";
 import type { Point } from "#gen/common_pb.js";
 import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
@@ -9,7 +10,7 @@ import { checkGlobs } from "./start-restore.js";
 
 export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<"exportTree"> {
   const { mutations, exports, reading, history, incarnation } = dependencies;
-  return async function* (request, { signal, rights }) {
+  return async function* (request, { signal, rights, caller }) {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalDirectory(request.path);
     const include = await checkGlobs(request.include, "include");
@@ -23,7 +24,9 @@ export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<
           if (error instanceof SnapshotNotFoundError) throw error;
         });
       const { allowIncomplete } = request;
-      yield* reading.archive(path, await exports.open({ path, point, include, exclude, allowIncomplete }, signal));
+      using drawn = drawFor(rights.permit(caller), "exports");
+      const wanted = { path, point, include, exclude, allowIncomplete, onSize: drawn.resize };
+      yield* reading.archive(path, await exports.open(wanted, signal));
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

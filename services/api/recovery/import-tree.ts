@@ -1,3 +1,4 @@
+import { drawFor } from "../../access/call-memory.js";
 import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
@@ -41,7 +42,10 @@ async function start(
   const live = path === "" ? undefined : await mutations.files.peekAnyway(path);
   if (live && live.type !== "directory") refuse("header.path", "must be a directory, or not exist");
 
-  const { name, warnings } = await imports.receive({ path, stripComponents, allowIncomplete }, stream.chunks(), signal);
+  using drawn = drawFor(rights.permit(caller), "imports");
+  const wanted = { path, stripComponents, allowIncomplete, onSize: drawn.resize };
+  const { name, warnings } = await imports.receive(wanted, stream.chunks(), signal);
+  drawn.resize(0);
   let isNeeded = false;
   try {
     // It tells a repeated request from a reused request id, so it covers the options that shaped the spool.

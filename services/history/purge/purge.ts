@@ -1,3 +1,6 @@
+import { type Drawn } from "../../memory/budget.js";
+import { OWN_WORK } from "../../access/shares.js";
+import { drawFor } from "../../access/call-memory.js";
 import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
@@ -58,7 +61,8 @@ export class Purge {
   async plan(): Promise<Purged> {
     await this.assertPublished();
     await this.steps.settle();
-    const { selection, sharers } = await this.survey(await this.heads());
+    using drawn = drawFor(OWN_WORK, "purges");
+    const { selection, sharers } = await this.survey(await this.heads(), drawn);
     const removed = new Removals();
     for (const each of goingOf(selection)) removed.add(each, each.isLast);
     const going = new Set(goingOf(selection).map(keyOf));
@@ -92,7 +96,8 @@ export class Purge {
     );
     // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
     if (!(await steps.retire([...hot].map(pathHash)))) await steps.settle();
-    const { selection, sharers } = await this.survey(heads);
+    using drawn = drawFor(OWN_WORK, "purges");
+    const { selection, sharers } = await this.survey(heads, drawn);
     await run.erasing.remove(async (manifest) =>
       goingOf(await this.select(manifest, heads)).filter(({ isLast }) => !isLast),
     );
@@ -123,10 +128,10 @@ export class Purge {
   }
 
   /** The sharers have to be found before the rewrite, which hands the bytes over to them. */
-  private survey(heads: readonly HeadEntry[]): Promise<{ selection: Selection; sharers: RevisionId[] }> {
+  private survey(heads: readonly HeadEntry[], drawn: Drawn): Promise<{ selection: Selection; sharers: RevisionId[] }> {
     const { packs } = this.dependencies.archive;
     const look = async (manifest: Manifest) => {
-      const selection = await this.select(manifest, heads);
+      const selection = await this.select(manifest, heads, drawn);
       let hasLoans = false;
       for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
       // Without a loan, a small content is shared only as a whole, and its digest finds that.
@@ -189,8 +194,8 @@ export class Purge {
     return paths;
   }
 
-  private select(manifest: Manifest, heads: readonly HeadEntry[]): Promise<Selection> {
-    return select(this.dependencies, manifest, this.target, heads, this.run.throttle);
+  private select(manifest: Manifest, heads: readonly HeadEntry[], drawn?: Drawn): Promise<Selection> {
+    return select(this.dependencies, manifest, this.target, heads, this.run.throttle, drawn?.resize);
   }
 
   private async manifest(): Promise<Manifest> {

@@ -67,6 +67,7 @@ export async function select(
   { revision: only }: PurgeTarget,
   heads: readonly HeadEntry[],
   throttle: Throttle,
+  onSize?: (revisions: number) => void,
 ): Promise<Selection> {
   const { packs, tables } = dependencies.archive;
   const [isProtected, isPinned] = [protectionOf(manifest), protectionOf({ ...manifest, holds: [], snapshots: [] })];
@@ -121,6 +122,7 @@ export async function select(
             formerPath: change.movedFrom?.path,
           } as const;
           assertFew(named.push({ ...held, operation: record.operation, ...facts }));
+          onSize?.(named.length);
         }
       }
   }

@@ -1,3 +1,4 @@
+import { drawFor } from "../../access/call-memory.js";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { type Permit, Shares } from "../../access/shares.js";
@@ -8,6 +9,8 @@ export const SIDE_BYTES_MAX = 8 * 1024 * 1024;
 /** Most diffs are small, and take less time than the start of a thread. */
 const SMALL_BYTES_MAX = 128 * 1024;
 const SMALL_MS_MAX = 10;
+/** A thread takes as much memory as sides of this size. */
+const THREAD_BYTES = 4 * 1024 * 1024;
 
 /** By default, a thread would let a hundred megabytes of short-lived lines pile up before it collects them. */
 const resourceLimits = { maxYoungGenerationSizeMb: 8 };
@@ -27,6 +30,7 @@ export class Diffs {
     const found = small && unified(small, SMALL_MS_MAX);
     if (found?.isShortest) return found;
     using _place = this.large.take(permit);
+    using _drawn = drawFor(permit, "diffs", THREAD_BYTES + sizeBytes);
     return await inThread(small ?? (await read()), signal);
   }
 }

@@ -1,7 +1,6 @@
-import { LRUCache } from "lru-cache";
+import { Cache } from "../../memory/cache.js";
 import { IndexUnavailableError } from "../../errors/index.js";
 import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
-import { entriesAtMost } from "../../model/cache-limit.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
@@ -16,8 +15,6 @@ export type WatchEvent =
   | { readonly kind: "change"; readonly position: FeedPosition; readonly revision: RevisionInfo }
   | { readonly kind: "gap" | "heartbeat"; readonly position: FeedPosition };
 
-/** For how many paths one watch remembers the last revision that it sent. */
-const SENT_MAX = 10_000;
 /** How many missing revisions are filled in before an announced one. With more, the watch reports a gap. */
 const FILLED_MAX = 1_000;
 const PAGE_MAX = 500;
@@ -33,9 +30,7 @@ const PAGE_MAX = 500;
  */
 export class Watcher {
   private readonly inbox: Inbox;
-  private readonly sent = new LRUCache<FilePath, { readonly revision: number; readonly timeMs: number }>(
-    entriesAtMost(SENT_MAX),
-  );
+  private readonly sent = new Cache<FilePath, { readonly revision: number; readonly timeMs: number }>("sentRevisions");
 
   constructor(
     private readonly feed: Feed,

@@ -23,6 +23,8 @@ export interface ExportRequest {
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly allowIncomplete: boolean;
+  /** Hears how many entries are in memory, and throws if they are too many. */
+  readonly onSize?: (count: number) => void;
 }
 
 /** Where an entry comes from. Contents and attributes of all files would not fit into memory (I14). */
@@ -78,6 +80,7 @@ export class ExportPlan {
       }
       if (sources.length + missing.length > ENTRIES_MAX)
         throw new LimitExceededError({ field: "path", limit: `${ENTRIES_MAX} files and directories in one archive` });
+      this.request.onSize?.(sources.length + missing.length);
     }
     for (const each of missing.sort((one, other) => (one.path < other.path ? -1 : 1))) this.leaveOut(each);
     return sources;

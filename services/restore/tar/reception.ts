@@ -13,11 +13,15 @@ import { Warnings } from "./warnings.js";
 const XATTR_NAME_BYTES_MAX = 250;
 /** All paths of an archive are in memory at once. */
 const PATH_LENGTHS_MAX = 256 * 1024 * 1024;
+/** So many characters take about the memory of one more entry. */
+const CHARACTERS_IN_ENTRY = 200;
 
 export interface ImportRequest {
   readonly path: FilePath | "";
   readonly stripComponents: number;
   readonly allowIncomplete: boolean;
+  /** Hears how many entries are in memory, and throws if they are too many. */
+  readonly onSize?: (count: number) => void;
 }
 
 interface Taken {
@@ -51,6 +55,7 @@ export class Reception {
           field: "chunk",
           limit: `${ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
         });
+      this.request.onSize?.(entries + pathLengths / CHARACTERS_IN_ENTRY);
       const problem = await this.take(entry, signal);
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
     }
