@@ -31,9 +31,13 @@ export const NODE_ARGUMENTS: readonly string[] = [
   here("./monitoring/telemetry/register.js").href,
 ];
 
-/** The variables that go with NODE_ARGUMENTS. Telemetry starts before the replica reads its file of settings. */
-export const telemetryVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) =>
-  metricsListen === undefined ? {} : { SAFEFILE_METRICS_LISTEN: metricsListen };
+/** The variables that go with NODE_ARGUMENTS. glibc and telemetry start before the replica reads its file of settings. */
+export const nodeVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) => ({
+  // By default glibc makes eight arenas for each core, and each new thread gets the next. Each arena keeps up to 16 MiB
+  // at its end, which no trim gives back. So a replica would grow for hours, as its threads for packs come and go.
+  MALLOC_ARENA_MAX: process.env.MALLOC_ARENA_MAX ?? "2",
+  ...(metricsListen !== undefined && { SAFEFILE_METRICS_LISTEN: metricsListen }),
+});
 
 /** The module of a replica's process: the bundle of `main.ts`, which starts in half the time. */
 export const REPLICA_MAIN = fileURLToPath(here("../bundle/main.js"));

@@ -7,7 +7,7 @@ import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, REPLICA_MAIN, telemetryVariables } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, NODE_ARGUMENTS, REPLICA_MAIN, nodeVariables } from "../node-arguments.js";
 import { StartError, stopWith } from "./start-error.js";
 
 interface Options {
@@ -67,7 +67,7 @@ const program: Command = new Command("safefile-server")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
   .action(async (directory: string | undefined, options: Options) => {
     const config = settings(directory, options);
-    Object.assign(env, telemetryVariables(config));
+    Object.assign(env, nodeVariables(config));
     if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
     const { serveEmbedded } = await import("./embedded.js");
     await serveEmbedded(config);

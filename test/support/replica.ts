@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { keepsRoot } from "../../scripts/test/tiers.js";
-import { NODE_ARGUMENTS, REPLICA_MAIN } from "../../services/node-arguments.js";
+import { NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../../services/node-arguments.js";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 import { asUser, giveToOrdinaryUser, IS_ROOT, ORDINARY_USER } from "./ordinary-user.js";
 
@@ -93,7 +93,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   const [program, ...values] = [...(options.under ?? []), ...asUser(uid), process.execPath, ...ARGUMENTS, main];
   const child = spawn(program!, values, {
     cwd,
-    env: environment(options),
+    env: { ...nodeVariables({}), ...environment(options) },
     stdio: ["ignore", "pipe", "pipe"],
   });
   endWithParent(child);
