@@ -1,8 +1,8 @@
-import { MEMORY_BYTES_DEFAULT } from "../../services/memory/budget.js";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { TREE_PATHS_MAX } from "@safefile/client";
+import { MEMORY_BYTES_DEFAULT } from "../../services/memory/budget.js";
 import { MAIN, NODE } from "../../test/support/cli.js";
 import { contentOf } from "../contender.js";
 import { run, timed, usageOf } from "../contenders/job.js";
@@ -65,7 +65,10 @@ export const largeTransaction: Measure = async (cleanup, directory) => {
   await run({ command: ["diff", "-rq", tree, path.join(directory, "volume/tree")] });
   return [
     { what: `\`sync\` of ${PATHS.toLocaleString("en")} new paths`, value: `${digits(result.seconds)} s` },
-    { what: "highest memory of the replica, until the mirror has all", value: `${Math.round(replicaMiB)} MiB, budget ${MEMORY_BYTES_DEFAULT / 2 ** 20}` },
+    {
+      what: "highest memory of the replica, until the mirror has all",
+      value: `${Math.round(replicaMiB)} MiB, budget ${MEMORY_BYTES_DEFAULT / 2 ** 20}`,
+    },
     { what: "highest memory of the command", value: `${Math.round(result.maxRssMiB)} MiB` },
     ...figures,
     {

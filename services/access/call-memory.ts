@@ -31,7 +31,12 @@ export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Ho
 }
 
 /** As `drawFor`, for a transfer: it holds nothing yet, and others end soon. */
-export const awaitMemory = (permit: Permit, name: keyof typeof CALLS, units: number, signal?: AbortSignal): Promise<Holding> =>
+export const awaitMemory = (
+  permit: Permit,
+  name: keyof typeof CALLS,
+  units: number,
+  signal?: AbortSignal,
+): Promise<Holding> =>
   retry(
     { ...WAIT, signal },
     (error) => error instanceof OverloadedError,

@@ -14,8 +14,8 @@ export interface Permit {
 /** For work that the replica does by itself, or that another place bounds already. It counts as that of no name. */
 export const OWN_WORK = { identity: "" } as Permit;
 
-/** An operation exists only after its call or its job has asked for the rights to its paths. */
-export const permitOf = ({ identity }: Operation): Permit => ({ identity }) as Permit;
+/** An operation or a job exists only after its call has asked for the rights to its paths. */
+export const permitOf = ({ identity }: Pick<Operation, "identity">): Permit => ({ identity }) as Permit;
 
 /** Only the place in which a stream waits for the check of its rights is taken without a permit. */
 type Holder<Name> = Name extends "newStreams" ? { readonly identity: string } : Permit;

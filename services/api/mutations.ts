@@ -1,5 +1,5 @@
-import { drawFor } from "../access/call-memory.js";
 import type { MutationResult } from "#gen/common_pb.js";
+import { drawFor } from "../access/call-memory.js";
 import { ContentRejectedError, DrainingError, LockLostError, type SafeOperationError } from "../errors/index.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";

@@ -1,9 +1,9 @@
-import { OWN_WORK } from "../access/shares.js";
-import { awaitMemory } from "../access/call-memory.js";
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ContentChunk, type ContentHeader, ContentHeaderSchema, type ContentTrailer } from "#gen/common_pb.js";
+import { awaitMemory } from "../access/call-memory.js";
+import { OWN_WORK } from "../access/shares.js";
 import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
 import { sameBytes } from "../model/content.js";
 import { shownName } from "../model/entry-name.js";

@@ -1,16 +1,16 @@
-import { trim } from "../volume/allocator.js";
-import { governorOf } from "../memory/governor.js";
-import { memory } from "../memory/budget.js";
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { SafeOperationError } from "../errors/index.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
+import { memory } from "../memory/budget.js";
+import { governorOf } from "../memory/governor.js";
 import { isOperationId } from "../model/operation.js";
 import { BEHIND, type Chores } from "../scheduler/timetable.js";
 import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
+import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
 

@@ -1,3 +1,5 @@
+import { drawFor } from "../access/call-memory.js";
+import { type Holding, permitOf } from "../access/shares.js";
 import { SnapshotNotFoundError } from "../errors/index.js";
 import { JobDamagedError } from "../jobs/job-files.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
@@ -35,7 +37,6 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   declare readonly recorder: RestoreRecorder;
   /** Watchers get each file soon after its change. */
   protected override readonly entryMsMax = 2_000;
-  private readonly planner: Planner;
   private plan: RestorePlan | undefined;
   /** The steps that are not done, by their place in the plan and in its order. */
   private open = new Map<number, Step>();
@@ -49,20 +50,18 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     private readonly share: () => number,
   ) {
     super(dependencies, new RestoreRecorder(dependencies.jobs, job, status), draining);
-    const { progress } = this.recorder;
-    this.planner = new Planner(dependencies, job, this.stop, (examined) => {
-      progress.filesExamined = Math.max(progress.filesExamined, examined);
-    });
   }
 
   protected async attempt() {
     const { dependencies, job, recorder } = this;
+    using drawn = drawFor(permitOf(job.request), "plans");
     if (recorder.status.plan) await this.readPlan();
+    drawn.resize(this.open.size);
     this.stop.throwIfAborted();
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
-    const { after } = this.plan ?? (await this.makePlan());
+    const { after } = this.plan ?? (await this.makePlan(drawn));
     if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
     else {
       await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
@@ -111,8 +110,14 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       : undefined;
   }
 
-  private async makePlan(): Promise<RestorePlan> {
-    const plan = await this.planner.run();
+  private async makePlan(drawn: Holding): Promise<RestorePlan> {
+    const { progress } = this.recorder;
+    const plan = await new Planner(this.dependencies, this.job, this.stop, (examined) => {
+      drawn.resize(examined);
+      progress.filesExamined = Math.max(progress.filesExamined, examined);
+    }).run();
+    // An undo or a stored plan may have more steps than paths were examined.
+    drawn.resize(plan.steps.length);
     const items = plan.steps.filter(({ serves }) => !serves);
     const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const totals = { counting: false, filesTotal: items.length, bytesTotal };

@@ -7,7 +7,7 @@ import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, REPLICA_MAIN, nodeVariables } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import { StartError, stopWith } from "./start-error.js";
 
 interface Options {

@@ -8,7 +8,7 @@ import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
-import { NODE_ARGUMENTS, REPLICA_MAIN, nodeVariables } from "../node-arguments.js";
+import { NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import { isFull } from "../volume/spending.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";

@@ -58,7 +58,11 @@ test("I14: at a replica's limit a diff is refused, an upload waits for its turn,
   const upload = async (at: 0 | 1 | 2) => ended.push(await client.upload(`up-${at}`, sources[at]).then(() => at));
   for (const source of sources) source.write(Buffer.alloc(2 * MIB));
   const uploads = [upload(0), upload(1)];
-  const refusalOfDiff = () => client.diff("medium").then(() => undefined, (error: SafefileError) => error);
+  const refusalOfDiff = () =>
+    client.diff("medium").then(
+      () => undefined,
+      (error: SafefileError) => error,
+    );
   assert.match((await until({ msMax: 20_000, pauseMs: 200 }, refusalOfDiff))?.message ?? "", FULL);
 
   sources[2].end();

@@ -1,8 +1,8 @@
-import { awaitMemory } from "../../access/call-memory.js";
 import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import type { ContentChunk, MutationResult } from "#gen/common_pb.js";
 import { type UploadFileRequest, UploadFileResponseSchema, type UploadHeader } from "#gen/file_ops_service_pb.js";
+import { awaitMemory } from "../../access/call-memory.js";
 import {
   AlreadyExistsError,
   ChecksumMismatchError,

@@ -14,7 +14,11 @@ export const getUsage = ({ volumeName, past }: HistoryDependencies): HistoryHand
     const tree = canonicalDirectory(request.path);
     if (request.depth < 0) refuse("depth", "must not be negative");
     using drawn = drawFor(context.rights.permit(context.caller), "usage");
-    const usage = new TreeUsage(past, { tree, depth: request.depth, hasFiles: request.all, onSize: drawn.resize }, context);
+    const usage = new TreeUsage(
+      past,
+      { tree, depth: request.depth, hasFiles: request.all, onSize: drawn.resize },
+      context,
+    );
     // A share shrinks when another path has the same bytes, and so tells of that path's content.
     const seesStore = context.rights.mayReadAll("");
     for await (const rows of batchesOf(await usage.measure(), ROWS))

@@ -1,6 +1,6 @@
-import { drawFor } from "../../access/call-memory.js";
 import type { Point } from "#gen/common_pb.js";
 import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
+import { drawFor } from "../../access/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";

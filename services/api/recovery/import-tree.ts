@@ -1,8 +1,8 @@
-import { drawFor } from "../../access/call-memory.js";
 import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
+import { drawFor } from "../../access/call-memory.js";
 import { ChecksumMismatchError } from "../../errors/index.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";

@@ -1,7 +1,7 @@
-import { type Drawn } from "../../memory/budget.js";
-import { OWN_WORK } from "../../access/shares.js";
 import { drawFor } from "../../access/call-memory.js";
+import { OWN_WORK } from "../../access/shares.js";
 import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
+import type { Drawn } from "../../memory/budget.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";

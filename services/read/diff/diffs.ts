@@ -1,6 +1,6 @@
-import { drawFor } from "../../access/call-memory.js";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { drawFor } from "../../access/call-memory.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { type Difference, type Pair, unified } from "./unified.js";
 

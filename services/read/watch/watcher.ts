@@ -1,6 +1,6 @@
-import { Cache } from "../../memory/cache.js";
 import { IndexUnavailableError } from "../../errors/index.js";
 import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
+import { Cache } from "../../memory/cache.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
