@@ -36,7 +36,8 @@ const leases = meter.createObservableGauge("safefile.lock.leases", {
 /** The part of the result of the stage `lock` that telemetry reads. */
 export interface LockResult {
   readonly wait: LeaseWait;
-  readonly released: Emitter<[heldMs: number]>;
+  /** A change that rides in a group holds no lease of its own. */
+  readonly released?: Emitter<[heldMs: number]>;
 }
 
 /** Registers the gauges for waiting requests and leases. They never name paths or holders (I15). */
@@ -52,7 +53,7 @@ export function granted(span: Span | undefined, lease: LockResult): void {
   requests.add(1, { waited: hasWaited, reason: "OK" });
   figures.durationsOf("lockWait").record(waitedMs);
   if (hasWaited) figures.add("locksContended");
-  lease.released.subscribe(released);
+  lease.released?.subscribe(released);
   if (!span?.isRecording()) return;
   span.setAttributes({
     "safefile.lock.wait_ms": Math.round(waitedMs * 1000) / 1000,
