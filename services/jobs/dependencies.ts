@@ -1,3 +1,4 @@
+import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Volume } from "../volume/volume.js";
 import type { JobLogEntry, JobView } from "./job.js";
@@ -8,6 +9,7 @@ import type { JobStore } from "./job-store.js";
 export interface JobsDependencies<Request, Entry extends JobLogEntry> {
   readonly volume: Volume;
   readonly incarnation: Incarnation;
+  readonly scheduler: Scheduler;
   readonly jobs: JobStore<Request, Entry>;
   readonly rights: JobRights;
   /** The time by which jobs expire. */

@@ -1,4 +1,5 @@
 /** What all kinds of jobs keep on the volume. All of it is stored as JSON. */
+import type { TaskName } from "../scheduler/table.js";
 import { SafeOperationError } from "../errors/index.js";
 import type { IncarnationId } from "../model/operation.js";
 import type { StoredError } from "./stored-error.js";
@@ -67,8 +68,8 @@ export interface JobView<Request = JobRequest, Entry extends JobLogEntry = JobLo
 
 /** How one kind of job differs from the others on the volume. */
 export interface JobKind<Request, Entry> {
-  /** Such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`. */
-  readonly noun: string;
+  /** The name of its task, such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`. */
+  readonly noun: TaskName;
   /** The ErrorReason of its errors, and the key of the job's id in their metadata. */
   readonly reason: string;
   readonly idKey: string;

@@ -1,3 +1,4 @@
+import type { TaskName } from "../scheduler/table.js";
 import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -64,7 +65,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     return [...this.runners.values()].flatMap(({ job, isEnding }) => (isEnding ? [] : job));
   }
 
-  private get noun(): string {
+  private get noun(): TaskName {
     return this.parts.jobs.kind.noun;
   }
 
@@ -137,7 +138,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   private async run(runner: Runner<Request, Entry>): Promise<void> {
     const { job } = runner;
     try {
-      await runner.run();
+      await this.parts.scheduler.start(this.noun, () => runner.run());
       await this.retire(job);
     } catch (error) {
       const isExpected = error instanceof SupersededError || this.draining.signal.aborted;

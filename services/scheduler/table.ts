@@ -180,7 +180,9 @@ const LONG = {
   snapshot: { does: "captures a tree, then takes an *instant*", calls: ["CreateSnapshot"] },
   instant: { does: "has all replicas end their journals at one moment, and packs up to there", isSingle: true },
   "large transaction": { does: "changes up to 250,000 paths at once" },
-  job: { does: "runs a restore, undo, import, capture or tree job" },
+  restore: { does: "runs a restore, an undo or an import" },
+  capture: { does: "runs a capture of a caller or of a schedule" },
+  "tree job": { does: "moves, deletes or copies a tree by a series of large transactions" },
   "transfer of a tree": { does: "receives or sends many files", calls: ["ChangeTree", "ImportTree", "ExportTree"] },
   "survey of a tree": { does: "reads the state of many paths", calls: ["GetStatus", "DiffTree", "GetUsage"] },
   "prune or purge": {

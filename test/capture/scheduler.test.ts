@@ -42,6 +42,7 @@ async function site(t: TestContext) {
     const limits = { capturesMax: 8 };
     const jobs = new CaptureJobs({
       ...{ volume, jobs: store, limits, captures: { capture }, warn: () => undefined },
+      scheduler: { start: (_name: string, work: () => unknown) => work() },
       incarnation: { id, enter: async () => undefined },
       onEnded: (view) => scheduler.ended(view),
     } satisfies Partial<Record<keyof CaptureJobDependencies, unknown>> &

@@ -8,7 +8,7 @@ export const SCHEDULER_PLANTS: readonly Plant[] = [
     text: "return this.retirement.now(hashes, () => this.settle(signal), signal);",
     planted: `const { scheduler } = this.dependencies;
       const settle = (run) => this.barrier.settle(() => run.compact(), 30_000, signal);
-      return this.maintain("packing", signal, (run) => scheduler.start("job", () => this.retirement.now(hashes, () => settle(run), signal)));`,
+      return this.maintain("packing", signal, (run) => scheduler.start("tree job", () => this.retirement.now(hashes, () => settle(run), signal)));`,
     suite: "meetings",
     says: /calls wait without progress/,
   },
