@@ -1,16 +1,14 @@
-import { hash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
-import { type Content, sameBytes, specialBitsIn } from "../model/content.js";
-import { allOf } from "../model/each.js";
-import { hasContent, linkContent } from "../model/link.js";
+import { type Content, sameBytes } from "../model/content.js";
+import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf, readHandle } from "../storage/objects/store.js";
 import { etagOf, type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
-import { isUnchanged } from "../volume/scan/scanner.js";
-import { type LiveName, type Stat, unless, type Volume } from "../volume/volume.js";
+import { readAnyway } from "../volume/scan/steady-read.js";
+import { type Stat, unless, type Volume } from "../volume/volume.js";
 import type { FoundFile } from "../write/pipeline/preconditions.js";
 import type { TreeDependencies } from "./dependencies.js";
 
@@ -131,32 +129,18 @@ export class Bases {
     const { path, head } = base;
     if (!isExternal(base) && head?.change.content)
       return { content: head.change.content, bytes: head.change.content.link };
-    const read = async (): Promise<Holding | undefined> => {
+    const read = async () => {
       await using live = await volume.locate(path);
-      const stat = base.stat as Stat;
-      const found = await this.read(live, stat);
-      // The bits belong to these bytes only if the file was the same throughout.
-      const isMarked = found && stat.specialBits && isUnchanged(stat, await volume.stat(live));
-      return isMarked ? { ...found, content: { ...found.content, ...specialBitsIn(stat) } } : found;
+      // Its bytes are read once more for the pack, which compares them with this digest.
+      const large = async () => {
+        await using handle = await volume.openRead(live);
+        const { sizeBytes } = await handle.stat();
+        return { sha256: await digestOf(handle, sizeBytes), sizeBytes, body: NO_BODY };
+      };
+      return await readAnyway(volume, live, base.stat, { inlineBytesMax: SMALL_BYTES_MAX, large });
     };
-    const holding = await unless(["ENOENT"], read());
-    if (!holding) throw new ChangedMeanwhileError({ path });
-    return holding;
-  }
-
-  private async read(live: LiveName, { type, mode, owner, sizeBytes }: Stat): Promise<Holding | undefined> {
-    const { volume } = this.dependencies;
-    if (type === "symlink") {
-      const target = await volume.readLink(live);
-      return target && { content: linkContent(target, owner), bytes: target };
-    }
-    const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
-    const attributes = { mode, owner, xattrs, acl, body: NO_BODY };
-    if (sizeBytes <= SMALL_BYTES_MAX) {
-      const bytes = await volume.readPiece(live, sizeBytes, 0);
-      return { content: { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, ...attributes }, bytes };
-    }
-    await using handle = await volume.openRead(live);
-    return { content: { sha256: await digestOf(handle, sizeBytes), sizeBytes, ...attributes }, bytes: undefined };
+    const content = (await unless(["ENOENT"], read()))?.content;
+    if (!content || typeOfContent(content) !== base.stat?.type) throw new ChangedMeanwhileError({ path });
+    return { content: content.link ? content : { ...content, body: NO_BODY }, bytes: "inline" in content.body ? content.body.inline : undefined };
   }
 }

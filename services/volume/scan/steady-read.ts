@@ -1,5 +1,15 @@
-/** Reads one entry by the single calls of a volume, so that the result is a state which the entry has had. */
-import { createHash } from "node:crypto";
+/**
+ * The one rule for reading an entry that another program may be writing. A read counts if inode, size and both times are
+ * the same before and after it. Otherwise it is repeated, READS_MAX times in all. Then comes the last resort:
+ *
+ *     readSteadily   for a capture, which can come again: the entry is "changing", and gets no revision
+ *     readAnyway     for a change, which must keep what it replaces (I4): the last read counts, without special bits
+ *
+ * Either way, the digest is that of the bytes that were read. sync-scan.ts has the first one by synchronous calls.
+ */
+import { type Content, specialBitsIn } from "../../model/content.js";
+import { linkContent } from "../../model/link.js";
+import { createHash, hash } from "node:crypto";
 import { NO_ACL } from "../../model/acl.js";
 import { allOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
@@ -32,6 +42,65 @@ export interface Reading {
 /** Keeps an error of the sink apart from those of the live file. */
 class SinkError extends Error {}
 
+async function holdsStill(volume: Volume, live: LiveName, before: Stat): Promise<boolean> {
+  // A cache would hide that another host has begun to write.
+  await volume.refresh(live.path);
+  return isUnchanged(before, await volume.stat(live));
+}
+
+/** A file or link that another program put at a path. */
+export interface Outside {
+  readonly content: Content;
+  readonly mtimeNs: bigint;
+}
+
+type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
+
+/** Where a change keeps the bytes that `readAnyway` reads. */
+export interface Keeping {
+  /** A content up to this size comes in its body. */
+  readonly inlineBytesMax: number;
+  /** Reads a larger one. */
+  large(read: number): Promise<Bytes>;
+  /** Gets each content that does not count. */
+  discard?(content: Content): Promise<unknown> | undefined;
+}
+
+/** Reads what was found as `first`. Undefined when it is gone. Throws NotPlainError when it is neither file nor link. */
+export async function readAnyway(
+  volume: Volume,
+  live: LiveName,
+  first: Stat | undefined,
+  keeping: Keeping,
+): Promise<Outside | undefined> {
+  for (let read = 1, stat = first; stat; read++, stat = await volume.stat(live)) {
+    const { mode, owner, mtimeNs } = stat;
+    const isLast = read === READS_MAX;
+    if (stat.type === "symlink") {
+      // A link never changes.
+      const target = await volume.readLink(live);
+      if (target) return { content: linkContent(target, owner), mtimeNs };
+      if (!isLast) continue;
+    }
+    const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+    const bytes = (await readSmall(volume, live, stat, keeping)) ?? (await keeping.large(read));
+    const content = { ...bytes, mode, owner, xattrs, acl };
+    if (await holdsStill(volume, live, stat)) return { content: { ...content, ...specialBitsIn(stat) }, mtimeNs };
+    if (isLast) return { content, mtimeNs };
+    await keeping.discard?.(content);
+  }
+  return undefined;
+}
+
+async function readSmall(volume: Volume, live: LiveName, { sizeBytes }: Stat, { inlineBytesMax }: Keeping) {
+  if (sizeBytes > inlineBytesMax) return undefined;
+  let bytes = await volume.readPiece(live, sizeBytes + 1, 0);
+  if (bytes.length > sizeBytes) bytes = await volume.readPiece(live, inlineBytesMax + 1, 0);
+  if (bytes.length > inlineBytesMax) return undefined;
+  return { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, body: { inline: Buffer.from(bytes) } };
+}
+
+/** The result is a state that the entry has had. */
 export async function readSteadily(volume: Volume, path: FilePath, reading: Reading): Promise<Looked> {
   for (let read = 0; read < READS_MAX; read++)
     try {
@@ -87,9 +156,7 @@ async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Re
       : await readFile(volume, live, stat, reading);
   if (stat.type === "symlink" && !entry?.bytes) return undefined;
   if (!entry?.sha256 && !entry?.bytes) return entry;
-  // A cache would hide that another host has begun to write.
-  await volume.refresh(live.path);
-  return isUnchanged(stat, await volume.stat(live)) ? entry : undefined;
+  return (await holdsStill(volume, live, stat)) ? entry : undefined;
 }
 
 async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Entry | undefined> {

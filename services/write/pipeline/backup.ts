@@ -1,3 +1,4 @@
+import type { Outside } from "../../volume/scan/steady-read.js";
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { Coverage } from "../../index/redis/coverage.js";
 import type { Known } from "../../index/redis/index.js";
@@ -32,7 +33,7 @@ import {
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
-import { type Captured, capture } from "./capture.js";
+import { capture } from "./capture.js";
 import type { Rider } from "./group.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -287,7 +288,7 @@ export class Backup {
     path: FilePath,
     live: LiveName | undefined,
     options: Parameters<typeof capture>[3],
-  ): Promise<Captured | undefined> {
+  ): Promise<Outside | undefined> {
     try {
       await using located = live ? undefined : await this.volume.locate(path);
       return await capture(this.volume, this.store, live ?? (located as LiveName), options);
