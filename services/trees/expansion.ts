@@ -2,10 +2,10 @@ import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoun
 import { eachOf } from "../model/each.js";
 import type { LargeChange, Load, TreeIntent, Whole } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
-import type { Precondition } from "../model/operation-request.js";
+import type { Intent, Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { unless, type Volume } from "../volume/volume.js";
-import { type WalkedEntry, walk } from "./tree-walk.js";
+import { entriesIn, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
 
 const PARALLEL = 16;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
@@ -53,6 +53,22 @@ export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mod
   return { path, kind: "COPY", source, mode: whole.mode, mtimeNs: whole.mtimeNs, createOnly, precondition };
 }
 
+/** The deletion or move of a directory: as an ordinary operation if `entries` has all of it, or else as a large transaction. */
+export function changeOfTree(
+  whole: Whole & { readonly action: "delete" | "move" },
+  entries: readonly TreeEntry[] | "large",
+): { intents: Intent[]; large?: LargeChange } {
+  if (entries === "large") return { intents: [], large: { intents: [], wholes: [whole] } };
+  const intents = entries.flatMap((entry): Intent[] => {
+    const { path, type } = entry;
+    const mode = type === "directory" ? entry.mode : undefined;
+    const kind = type === "directory" ? "REMOVE_DIRECTORY" : whole.action === "move" ? "MOVE" : "DELETE";
+    const removal = { path, kind, source: undefined, mode, precondition: ANYTHING } as const;
+    return whole.action === "delete" ? [removal] : [removal, arrivalOf(whole, entry, mode) as Intent];
+  });
+  return { intents };
+}
+
 /** The intents of `change`, and one for each entry of the trees that it deletes, moves or copies. The caller holds their lease. */
 export async function expand(
   volume: Volume,
@@ -88,10 +104,11 @@ export async function expand(
     if (found.type !== "directory") return await addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
     await checkDirectory(whole, peek);
-    await addEntry(whole, { path, type: "directory" });
-    for await (const entries of walk(volume, path, (each) => whole.action === "delete" && named.has(each))) {
+    const list = async (directory: WalkedEntry) =>
+      (await entriesIn(volume, directory.path)).filter((each) => whole.action !== "delete" || !named.has(each.path));
+    for await (const [entry, isLeft] of walk<WalkedEntry>({ path, type: "directory" }, list)) {
       signal.throwIfAborted();
-      for (const entry of entries) await addEntry(whole, entry);
+      if (!isLeft) await addEntry(whole, entry);
     }
   });
   return intents;

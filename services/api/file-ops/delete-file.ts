@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { DeleteFileResponseSchema } from "#gen/file_ops_service_pb.js";
-import type { Intent, Lease } from "../../model/operation-request.js";
-import type { TreeEntry } from "../../read/query/tree.js";
+import type { Lease } from "../../model/operation-request.js";
+import { changeOfTree } from "../../trees/expansion.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, refuse, refuseConditions } from "../grpc/fields.js";
 import { plain } from "../mutations.js";
@@ -28,8 +28,7 @@ export const deleteFile =
       // The directory is gone. If an earlier call with this request id removed it, the delete below finds that out.
       if (entries !== "large" && entries.length === 0) return undefined;
       refuseConditions(precondition, "options.precondition");
-      const large = { intents: [], wholes: [{ action: "delete" as const, path, precondition }] };
-      const change = entries === "large" ? { intents: [], large } : { intents: removeTree(entries) };
+      const change = changeOfTree({ action: "delete", path, precondition }, entries);
       return await mutations.finish({ ...change, asked, standing }, options, context);
     };
     const isTree = request.recursive && (await isDirectory());
@@ -40,8 +39,3 @@ export const deleteFile =
     const result = await mutations.resultOf(path, { ...finished, receipt }, context);
     return create(DeleteFileResponseSchema, { result });
   };
-
-const removeTree = (entries: readonly TreeEntry[]): Intent[] =>
-  entries.map(({ path, type, mode }) =>
-    type !== "directory" ? { ...plain, path, kind: "DELETE" } : { ...plain, path, kind: "REMOVE_DIRECTORY", mode },
-  );

@@ -1,16 +1,15 @@
 import { create } from "@bufbuild/protobuf";
 import { MoveFileResponseSchema } from "#gen/file_ops_service_pb.js";
-import { AlreadyExistsError, PathInvalidError } from "../../errors/index.js";
+import { AlreadyExistsError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
-import { depthIn } from "../../model/move.js";
+import { changeOfTree } from "../../trees/expansion.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
-import { type FilePath, isBelow, problemOfPath } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
-import { plain, UNCONDITIONAL } from "../mutations.js";
 import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 type MoveDependencies = Pick<FileOpsDependencies, "mutations" | "trees" | "outcomes">;
@@ -36,11 +35,7 @@ export const moveFile = (dependencies: MoveDependencies): FileOpsHandler<"moveFi
       // Checked here, because paths below that file would fail with an error that tells less.
       if (hasContent((await mutations.files.peek(target))?.type)) throw new AlreadyExistsError({ path: target });
       const whole = { action: "move" as const, path: source, precondition, target, overwrite, targetPrecondition };
-      const change =
-        entries === "large"
-          ? { intents: [], large: { intents: [], wholes: [whole] } }
-          : { intents: moveTree(source, target, entries, targetPrecondition) };
-      return await mutations.finish({ ...change, asked, standing }, options, context);
+      return await mutations.finish({ ...changeOfTree(whole, entries), asked, standing }, options, context);
     };
     const isTree = await isTreeToMove(dependencies, source, target);
     if (isTree) context.rights.confirmTrees();
@@ -102,37 +97,4 @@ async function treeToMove(
   // of the source alone lets the pipeline find that out (I5).
   const isMoved = (await files.peek(target))?.type === "directory";
   return isMoved ? [{ path: source, type: "directory", mode: 0 }] : undefined;
-}
-
-/** Moves each file of a tree. Each directory is made at the target and removed at the source. */
-function moveTree(
-  source: FilePath,
-  target: FilePath,
-  entries: readonly TreeEntry[],
-  targetPrecondition: Precondition,
-): Intent[] {
-  return entries.flatMap(({ path, type, mode }) => {
-    const to = `${target}${path.slice(source.length)}` as FilePath;
-    const problem = problemOfPath(to);
-    if (problem) throw new PathInvalidError({ field: "target_path", problem: `would make a path that ${problem}` });
-    const at = path === source ? targetPrecondition : UNCONDITIONAL;
-    const movedFrom = { path, depth: depthIn(source, path) };
-    if (type !== "directory")
-      return moveOf(path, to, { precondition: UNCONDITIONAL, targetPrecondition: at, overwrite: false }).map(
-        (intent) => (intent.path === to ? { ...intent, movedFrom } : intent),
-      );
-    return [
-      { ...plain, path, kind: "REMOVE_DIRECTORY" as const, mode },
-      {
-        ...plain,
-        path: to,
-        kind: "MAKE_DIRECTORY" as const,
-        mode,
-        like: path,
-        movedFrom,
-        createOnly: true,
-        precondition: at,
-      },
-    ];
-  });
 }

@@ -1,10 +1,11 @@
 /** Says which revisions the volume no longer has. */
+import { walk } from "../../read/query/tree.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { digestOf, objectNameOf } from "../../storage/objects/store.js";
-import { unless, type Volume } from "../../volume/volume.js";
+import { type EntryType, unless, type Volume } from "../../volume/volume.js";
 import { GONE, isUnreadable } from "../verify/scope.js";
 import type { Journaled, JournaledObject } from "./journal-survey.js";
 import { united, without } from "./ranges.js";
@@ -124,13 +125,15 @@ export class Losses {
 
   /** A baton has only the hash of its path. The live tree may have the name. */
   private async tellNameless(hashes: Set<PathHash>): Promise<void> {
-    const directories: (FilePath | "")[] = [""];
-    for (let at = directories.pop(); at !== undefined && hashes.size > 0; at = directories.pop())
-      for (const { name, type } of (await unless([...GONE, "EACCES"], this.volume.listLive(at))) ?? []) {
-        const path = (at === "" ? name : `${at}/${name}`) as FilePath;
-        if (type === "directory") directories.push(path);
-        if (hashes.delete(pathHash(path))) this.report.loseRevisions(path, 1, Number.POSITIVE_INFINITY, NO_RECORD);
-      }
+    const list = async ({ path }: { path: string; type: EntryType }) => {
+      const entries = (await unless([...GONE, "EACCES"], this.volume.listLive(path as FilePath))) ?? [];
+      return entries.map(({ name, type }) => ({ path: path === "" ? name : `${path}/${name}`, type }));
+    };
+    for await (const [{ path }] of walk({ path: "", type: "directory" }, list)) {
+      if (hashes.size === 0) break;
+      if (hashes.delete(pathHash(path as FilePath)))
+        this.report.loseRevisions(path as FilePath, 1, Number.POSITIVE_INFINITY, NO_RECORD);
+    }
     for (const hash of hashes) this.report.lose(`all revisions of a deleted path, whose SHA-256 begins with ${hash}`);
   }
 }

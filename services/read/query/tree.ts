@@ -1,18 +1,58 @@
+/** The walk of a live tree for a change of all of it. Listings and captures have their own, which can be resumed. */
 import { EntryNotNamedError, PathNotPlainError } from "../../errors/index.js";
 import { problemOfName, shownName } from "../../model/entry-name.js";
+import { byText, mapInSlices, sortedInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { bytesOf } from "../../volume/live-entries.js";
-import { NotPlainError, unless, type Volume } from "../../volume/volume.js";
+import { type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
 
-/** A file, link or directory of a tree. */
-export interface TreeEntry {
+export interface WalkedEntry {
   readonly path: FilePath;
-  readonly type: "file" | "directory" | "symlink";
+  readonly type: Exclude<EntryType, "other">;
+}
+
+export interface TreeEntry extends WalkedEntry {
   /** Permission bits. */
   readonly mode: number;
 }
 
-/** Collects all entries of a tree, for operations that move or delete it as a whole. */
+/**
+ * Yields `top` and all below it, depth first. A directory comes before it is listed, and again with `isLeft` after its
+ * entries. Only the listings above the present entry are in memory.
+ */
+export async function* walk<Entry extends { readonly type: EntryType }>(
+  top: Entry,
+  list: (directory: Entry) => Promise<readonly Entry[]>,
+): AsyncGenerator<readonly [entry: Entry, isLeft: boolean]> {
+  const open = [{ directory: undefined as Entry | undefined, entries: [top].values() }];
+  for (let last = open.at(-1); last; last = open.at(-1)) {
+    await yieldIfDue();
+    const entry = last.entries.next().value;
+    if (entry) {
+      yield [entry, false];
+      if (entry.type === "directory") open.push({ directory: entry, entries: (await list(entry)).values() });
+    } else if (open.pop() && last.directory) yield [last.directory, true];
+  }
+}
+
+/**
+ * The entries of a directory, sorted. Throws PATH_INVALID for one that no operation can name or move: the change of its
+ * tree would leave that behind unnoticed.
+ */
+export async function entriesIn(volume: Volume, directory: FilePath): Promise<WalkedEntry[]> {
+  const found = await unless(["ENOENT", "ENOTDIR"], volume.listLive(directory)).catch(notPlain(directory));
+  const entries = await mapInSlices(found ?? [], (entry): WalkedEntry => {
+    const path = `${directory}/${entry.name}` as FilePath;
+    const bytes = bytesOf(entry);
+    const problem = problemOfName(bytes) ?? problemOfPath(path);
+    if (problem) throw new EntryNotNamedError({ path: directory, name: shownName(bytes), problem });
+    if (entry.type === "other") throw new PathNotPlainError({ path, what: entry.type });
+    return { path, type: entry.type };
+  });
+  return await sortedInSlices(entries, (left, right) => byText(left.path, right.path));
+}
+
+/** Collects all entries of a tree, for one ordinary operation that moves or deletes it. */
 export class Trees {
   constructor(
     private readonly volume: Volume,
@@ -20,45 +60,24 @@ export class Trees {
     private readonly entriesMax: number,
   ) {}
 
-  /**
-   * Returns `directory` and everything below it, or nothing when it does not exist. Throws PATH_INVALID for an entry
-   * that no operation can name or move, because the tree's operation would otherwise leave it behind unnoticed.
-   */
+  /** Returns `directory` and everything below it, without what is removed meanwhile. Throws as `entriesIn`. */
   async all(directory: FilePath): Promise<TreeEntry[] | "large"> {
-    const entries: TreeEntry[] = [];
-    const pending: FilePath[] = [directory];
-    for (let path = pending.pop(); path !== undefined; path = pending.pop()) {
-      const entry = await this.look(path);
-      if (!entry) continue;
-      entries.push(entry);
-      const children = entry.type === "directory" ? await this.childrenOf(path) : [];
-      if (entries.length + pending.length + children.length > this.entriesMax) return "large";
-      pending.push(...children);
+    const { volume } = this;
+    const all: TreeEntry[] = [];
+    let listed = 1;
+    const list = async ({ path }: WalkedEntry) => {
+      const entries = await entriesIn(volume, path);
+      listed += entries.length;
+      return entries;
+    };
+    for await (const [{ path }, isLeft] of walk<WalkedEntry>({ path: directory, type: "directory" }, list)) {
+      if (listed > this.entriesMax) return "large";
+      const stat = !isLeft && (await unless(["ENOENT"], volume.peek(path)).catch(notPlain(path)));
+      if (!stat) continue;
+      if (stat.type === "other") throw new PathNotPlainError({ path, what: stat.type });
+      all.push({ path, type: stat.type, mode: stat.mode });
     }
-    return entries;
-  }
-
-  private async childrenOf(directory: FilePath): Promise<FilePath[]> {
-    const entries = await unless(["ENOENT", "ENOTDIR"], this.volume.listLive(directory)).catch(notPlain(directory));
-    return (entries ?? []).map((entry) => {
-      const path = `${directory}/${entry.name}`;
-      const bytes = bytesOf(entry);
-      const problem = problemOfName(bytes) ?? problemOfPath(path);
-      if (problem) throw new EntryNotNamedError({ path: directory, name: shownName(bytes), problem });
-      return path as FilePath;
-    });
-  }
-
-  /** Undefined when the entry was removed meanwhile. */
-  private async look(path: FilePath): Promise<TreeEntry | undefined> {
-    const live = await unless(["ENOENT"], this.volume.locate(path)).catch(notPlain(path));
-    if (!live) return undefined;
-    await using held = live;
-    const stats = await this.volume.stat(held);
-    if (!stats) return undefined;
-    const { type, mode } = stats;
-    if (type === "other") throw new PathNotPlainError({ path, what: type });
-    return { path, type, mode };
+    return all;
   }
 }
 

@@ -1,8 +1,9 @@
 /** What is left of a job's work. The live trees say that, so a job stores no plan and no place in one. */
+import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/path.js";
 import { type EntryType, type Stat, unless, type Volume } from "../../volume/volume.js";
-import { entriesIn, type WalkedEntry } from "../tree-walk.js";
+import { entriesIn, type WalkedEntry, walk } from "../../read/query/tree.js";
 import { assertCopied } from "./copies.js";
 import type { TreeWork } from "./job.js";
 
@@ -43,15 +44,18 @@ export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge
   return { path, type, there };
 }
 
-/** Yields the steps depth first. It keeps the listings of the directories above the present entry, and no others. */
+/** Yields the steps depth first. */
 export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<Step> {
-  const open: (Visit | Step)[] = [await topOf(volume, work, mayMerge)];
-  for (let next = open.pop(); next; next = open.pop()) {
-    if ("kind" in next) {
-      yield next;
+  const list = async ({ path, there }: Visit): Promise<Visit[]> => {
+    const taken = new Map<string, EntryType>();
+    await forEachInSlices(there ? await volume.listLive(targetOf(work, path)) : [], ({ name, type }) => taken.set(name, type));
+    return await mapInSlices(await entriesIn(volume, path), (each) => ({ ...each, there: taken.get(baseNameOf(each.path)) }));
+  };
+  for await (const [{ path, type, there }, isLeft] of walk(await topOf(volume, work, mayMerge), list)) {
+    if (isLeft) {
+      yield { kind: "leave", path, type };
       continue;
     }
-    const { path, type, there } = next;
     const target = targetOf(work, path);
     const problem = work.target && problemOfPath(target);
     if (problem) throw new PathInvalidError({ field: "target_path", problem: `would make a path that ${problem}` });
@@ -62,12 +66,6 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
     if (!isDirectory) {
       if (there) await assertCopied(volume, path, target);
       yield { kind: there ? "copied" : "file", path, type };
-      continue;
-    }
-    if (work.target && !there) yield { kind: "enter", path, type };
-    open.push({ kind: "leave", path, type });
-    const taken = new Map((there ? await volume.listLive(target) : []).map(({ name, type }) => [name, type]));
-    for (const entry of (await entriesIn(volume, path)).reverse())
-      open.push({ ...entry, there: taken.get(baseNameOf(entry.path)) });
+    } else if (work.target && !there) yield { kind: "enter", path, type };
   }
 }

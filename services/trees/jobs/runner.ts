@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { SafeOperationError } from "../../errors/index.js";
 import type { JobState } from "../../jobs/job.js";
 import { jobLease } from "../../jobs/job-lease.js";
@@ -21,7 +20,6 @@ const RETRY_MS = 1_000;
 /** How often in a row another program may spoil a batch by changing the tree since it was listed. */
 const CONFLICTS_MAX = 3;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "DIRECTORY_NOT_EMPTY"];
-const STEPS_IN_TURN = 2_000;
 
 /**
  * The work of a tree job:
@@ -88,10 +86,8 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   private async *remainder() {
     const { request } = this.job;
     const mayMerge = request.merge === true || this.recorder.progress.batchesDone > 0;
-    let steps = 0;
     for await (const step of remainderOf(this.dependencies.volume, request, mayMerge)) {
       this.stop.throwIfAborted();
-      if (++steps % STEPS_IN_TURN === 0) await nextTurn();
       if (step.kind !== "copied") yield step;
     }
   }
