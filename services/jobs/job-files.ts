@@ -1,4 +1,4 @@
-import { hash } from "node:crypto";
+import { checkedText, withChecksum } from "../model/checksummed.js";
 import { ulid } from "ulid";
 import { SafeOperationError } from "../errors/index.js";
 import { removeTree } from "../storage/protocol/names.js";
@@ -6,8 +6,6 @@ import { linkOnce, renameOnce } from "../volume/repeats.js";
 import { readWhole } from "../volume/stale-names.js";
 import { type Name, succeeded, type Volume } from "../volume/volume.js";
 import type { JobWords } from "./job.js";
-
-const DIGEST_LETTERS = 64;
 
 const directoryOf = (noun: string): string => `${noun.replaceAll(" ", "-")}s`;
 
@@ -67,10 +65,9 @@ export class JobFiles {
   }
 
   private async withDraft<T>(directory: string, value: unknown, name: (draft: string) => Promise<T>): Promise<T> {
-    const json = JSON.stringify(value);
     const draft = `${directory}/draft.${ulid()}`;
     try {
-      await this.volume.createWith(this.at(draft), `${hash("sha256", json)}\n${json}`, true);
+      await this.volume.createWith(this.at(draft), withChecksum(JSON.stringify(value)), true);
       return await name(draft);
     } finally {
       // A draft that stays is removed with its job.
@@ -91,10 +88,7 @@ export class JobFiles {
   async find<Value>(name: string): Promise<Value | undefined> {
     const bytes = await readWhole(this.volume, this.at(name));
     if (!bytes) return undefined;
-    const json = bytes.subarray(DIGEST_LETTERS + 1);
-    if (bytes.toString("latin1", 0, DIGEST_LETTERS) !== hash("sha256", json))
-      throw new JobDamagedError(this.kind, name);
-    const value = JSON.parse(json.toString());
+    const value = JSON.parse(checkedText(bytes) ?? "{}");
     // A sound file of another kind may have been put in its place.
     if (!(fieldOf(name) in value)) throw new JobDamagedError(this.kind, name);
     return value as Value;

@@ -1,6 +1,6 @@
 /** The files of a large transaction below `trees/<operation>/`, and the plan by which any replica can publish it. */
 
-import { hash } from "node:crypto";
+import { checkedText, withChecksum } from "../../model/checksummed.js";
 import type { DirectoryRights } from "../../model/acl.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -51,7 +51,6 @@ export type Phase = keyof Steps;
 
 /** A page is in memory while it is written or carried out. */
 const STEPS_MAX = 2_000;
-const DIGEST_LENGTH = 65;
 
 const pageName = (operation: OperationId, phase: Phase, page: number): string =>
   `${workplaceOf(operation)}/${phase}.${page}`;
@@ -79,7 +78,7 @@ export class PlanWriter {
     const json = JSON.stringify(phase === "rights" ? (steps as RightsStep[]).map(storedRights) : steps);
     const name = this.volume.control(pageName(this.operation, phase, this.pages[phase]++));
     // On a local volume, one flush of the file system comes before the commit.
-    await this.volume.createWith(name, `${hash("sha256", json)}\n${json}`, this.volume.kind === "network");
+    await this.volume.createWith(name, withChecksum(json), this.volume.kind === "network");
   }
 }
 
@@ -100,8 +99,8 @@ export async function readPage<Each extends Phase>(
   page: number,
 ): Promise<Steps[Each][]> {
   const name = pageName(operation, phase, page);
-  const text = (await readWhole(volume, volume.control(name)))?.toString() ?? "";
-  const json = text.slice(DIGEST_LENGTH);
-  if (!text.startsWith(`${hash("sha256", json)}\n`)) throw new PlanLostError(`.safefile/${name} is missing or damaged`);
+  const bytes = await readWhole(volume, volume.control(name));
+  const json = bytes && checkedText(bytes);
+  if (!json) throw new PlanLostError(`.safefile/${name} is missing or damaged`);
   return phase === "rights" ? JSON.parse(json).map(rightsOf) : JSON.parse(json);
 }

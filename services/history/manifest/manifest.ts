@@ -1,4 +1,4 @@
-import { hash } from "node:crypto";
+import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { z } from "zod";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -170,14 +170,12 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   // A manifest that does not read would close the whole history.
   Manifest.parse(fields);
   const json = `${JSON.stringify({ name, ...fields })}\n`;
-  return Buffer.from(`${hash("sha256", json)}\n${json}`);
+  return Buffer.from(withChecksum(json));
 }
 
 /** Undefined for bytes that are not the manifest of that name. */
 export function decodeManifest(name: string, bytes: Buffer): Manifest | undefined {
-  const json = bytes.subarray(65);
-  if (bytes.toString("latin1", 0, 65) !== `${hash("sha256", json)}\n`) return undefined;
-  const { name: own, ...fields } = JSON.parse(json.toString());
+  const { name: own, ...fields } = JSON.parse(checkedText(bytes) ?? "{}");
   return own === name ? Manifest.parse(fields) : undefined;
 }
 
