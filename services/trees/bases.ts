@@ -5,11 +5,10 @@ import { type Content, sameBytes } from "../model/content.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
-import { digestOf, readHandle } from "../storage/objects/store.js";
-import { etagOf, type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
+import { digestOf } from "../storage/objects/store.js";
+import { type Head, ignoreDamage } from "../storage/protocol/heads.js";
 import { readAnyway } from "../volume/scan/steady-read.js";
-import { type Stat, unless, type Volume } from "../volume/volume.js";
-import type { FoundFile } from "../write/pipeline/preconditions.js";
+import { type Stat, unless } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** Up to this size a content is read at once, and stays in memory until it is packed. */
@@ -49,22 +48,6 @@ export const isHeadOf = (
   head?.change.revision === wanted.revision &&
   head.change.content !== undefined &&
   sameBytes(head.change.content.sha256, sha256);
-
-export function foundOf({ stat, isHead, head }: TreeBase): FoundFile | undefined {
-  if (!stat) return undefined;
-  const { type } = stat;
-  if (!hasContent(type)) return { type, etag: "", revision: 0 };
-  return isHead && head
-    ? { type, etag: etagOf(head.record.operation), revision: head.change.revision }
-    : { type, etag: outsideEtagOf(stat), revision: 0 };
-}
-
-/** The first `sizeBytes` of a live file. */
-export async function* readLive(volume: Volume, path: FilePath, sizeBytes: number): AsyncGenerator<Uint8Array> {
-  await using live = await volume.locate(path);
-  await using handle = await volume.openRead(live);
-  yield* readHandle(handle, 0, sizeBytes);
-}
 
 /** Finds what paths hold, and which revisions that is. */
 export class Bases {

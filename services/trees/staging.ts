@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import {
   ChangedMeanwhileError,
   ChecksumMismatchError,
-  LimitExceededError,
   RevisionCorruptError,
 } from "../errors/index.js";
 import { seenOf } from "../history/claims/workplace.js";
@@ -15,7 +14,7 @@ import type { RevisionId } from "../model/loan.js";
 import type { Copied, Operation } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { ContentCorruptError, ownerOf, readHandle } from "../storage/objects/store.js";
-import { appendWithHoles } from "../volume/holes.js";
+import { pour, readLive } from "../write/pipeline/filling.js";
 import { type Attributes, type Handle, type Inspected, type Name, type Stat, succeeded } from "../volume/volume.js";
 import { checkLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
@@ -25,7 +24,6 @@ import {
   isExternal,
   isHeadOf,
   NO_BODY,
-  readLive,
   SMALL_BYTES_MAX,
   type TreeBase,
 } from "./bases.js";
@@ -239,11 +237,9 @@ export class Staging {
   private async file(unit: Unit, name: Name, given: Given, held: AsyncDisposableStack): Promise<StagedEntry> {
     const { volume } = this.dependencies;
     const { intent } = unit;
-    const rights = await this.places.permissions.ofFile(asIntent(intent), given.attributes, intent.mode);
-    const { mode, owner, acl } = rights;
-    const xattrs = { ...given.attributes?.xattrs, ...intent.xattrs?.set };
-    for (const each of intent.xattrs?.remove ?? []) delete xattrs[each];
-    const wanted = { ...rights, owner: intent.owner ?? owner, xattrs, mtimeNs: this.mtimeOf(unit) };
+    const rights = await this.places.permissions.attributesOf(asIntent(intent), given.attributes, intent.mode);
+    const { mode, acl, xattrs } = rights;
+    const wanted = { ...rights, mtimeNs: this.mtimeOf(unit) };
     await using own = new AsyncDisposableStack();
     const handle = own.use(await volume.create(name, mode | 0o600));
     const { bytes, sha256, inspected } = await this.fill(unit, handle, given, wanted);
@@ -285,23 +281,16 @@ export class Staging {
       return { sha256: given.sha256, inspected: await handle.inspect(given.sizeBytes ?? 0) };
     }
     const digest = given.sha256 ? undefined : createHash("sha256");
-    let small: Uint8Array[] | undefined = [];
-    let sizeBytes = 0;
-    for await (const chunk of given.read()) {
-      this.operation.signal.throwIfAborted();
-      if (sizeBytes + chunk.length > limits.uploadBytesMax)
-        throw new LimitExceededError({ field: intent.path, limit: `${limits.uploadBytesMax} bytes in one file` });
-      digest?.update(chunk);
-      if (small && sizeBytes + chunk.length > SMALL_BYTES_MAX) {
-        if (sizeBytes > 0) await appendWithHoles(handle, Buffer.concat(small), 0);
-        small = undefined;
-      }
-      if (small) small.push(chunk);
-      else await appendWithHoles(handle, chunk, sizeBytes);
-      sizeBytes += chunk.length;
-    }
+    const { sizeBytes, held: bytes } = await pour(given.read(), handle, {
+      heldBytesMax: SMALL_BYTES_MAX,
+      uploadBytesMax: limits.uploadBytesMax,
+      field: intent.path,
+      onChunk: (chunk) => {
+        this.operation.signal.throwIfAborted();
+        digest?.update(chunk);
+      },
+    });
     const sha256 = given.sha256 ?? (digest?.digest() as Buffer);
-    const bytes = small?.length === 1 ? small[0] : small && Buffer.concat(small);
     if (bytes) return { bytes, sha256, inspected: await handle.fill(bytes, wanted) };
     await handle.setAttributes(wanted);
     return { sha256, inspected: await handle.inspect(sizeBytes) };

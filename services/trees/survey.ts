@@ -1,3 +1,4 @@
+import { foundOf } from "../write/pipeline/preconditions.js";
 import {
   ChangedMeanwhileError,
   DirectoryNotEmptyError,
@@ -12,7 +13,7 @@ import { type FilePath, parentOf } from "../model/path.js";
 import type { Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
-import { type Bases, foundOf, type TreeBase } from "./bases.js";
+import { type Bases,  type TreeBase } from "./bases.js";
 import { type Intents, makesEntry } from "./intents.js";
 import type { Place, Places } from "./places.js";
 

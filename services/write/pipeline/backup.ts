@@ -23,11 +23,9 @@ import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import {
   bridged,
-  etagOf,
   type Head,
   type Heads,
   ignoreDamage,
-  outsideEtagOf,
   outsideSinceMs,
 } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
@@ -38,7 +36,7 @@ import type { Rider } from "./group.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
-import { checkCondition, checkPreconditions, type FoundFile } from "./preconditions.js";
+import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
 import type { Prepared } from "./prepare.js";
 import { checkType, directionOf } from "./validate.js";
 
@@ -61,16 +59,6 @@ export const inlineBytesOf = (
   paths: number,
 ): number => Math.min(limits.inlineBytesMax, Math.floor(limits.recordBytesMax / 4 / paths));
 
-/** What preconditions are compared with. A change from outside is no revision yet, so it counts as revision 0. */
-function foundAs({ found, isHead }: Found, head: Head | undefined): FoundFile | undefined {
-  if (!found) return undefined;
-  const { type } = found;
-  if (!hasContent(type)) return { type, etag: "", revision: 0 };
-  return isHead && head
-    ? { type, etag: etagOf(head.record.operation), revision: head.change.revision }
-    : { type, etag: outsideEtagOf(found), revision: 0 };
-}
-
 /** Reduces a head's record to one path, so that a transaction does not hold a whole record for each path (I14). */
 function alone({ record, change }: Head): Head {
   if (record.changes.length === 1) return { record, change };
@@ -86,7 +74,7 @@ type Located = Awaited<ReturnType<Volume["find"]>>;
 
 /** What is at a path, and whether that is what the path's head left there. */
 interface Found {
-  readonly found: Stat | undefined;
+  readonly stat: Stat | undefined;
   readonly isHead: boolean;
 }
 
@@ -182,8 +170,8 @@ export class Backup {
   private async check(check: Check, head: Head | undefined, locked: LockedOperation): Promise<void> {
     const found = await this.find(check.path, head);
     await using live = found?.live;
-    const stats = await this.lookUntilStable(live, found?.stat, head, locked);
-    checkCondition(check, foundAs(stats, head));
+    const seen = await this.lookUntilStable(live, found?.stat, head, locked);
+    checkCondition(check, foundOf({ ...seen, head }));
   }
 
   private async base(
@@ -202,8 +190,8 @@ export class Backup {
     const isOnly = locked.plan.operation.intents.length === 1;
     if (live && isOnly && live !== look?.live) locked.held.use(live);
     try {
-      const stats = await this.lookUntilStable(live, found?.stat, head, locked);
-      const base = await this.baseAt(intent, part, live, stats, head, locked, prepared);
+      const seen = await this.lookUntilStable(live, found?.stat, head, locked);
+      const base = await this.baseAt(intent, part, live, seen, head, locked, prepared);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
       // A transaction may have too many files to keep them open. Publishing locates them again.
@@ -213,8 +201,8 @@ export class Backup {
 
   /** What a look proves by itself while no rival has published. Undefined when the file has to be located and compared. */
   private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
-    if (!found) return { found, isHead: !head || leavesNothing(head.change) };
-    return head && found.type === "file" && this.heads.hasSeen(head, found) ? { found, isHead: true } : undefined;
+    if (!found) return { stat: found, isHead: !head || leavesNothing(head.change) };
+    return head && found.type === "file" && this.heads.hasSeen(head, found) ? { stat: found, isHead: true } : undefined;
   }
 
   /**
@@ -238,16 +226,16 @@ export class Backup {
     intent: Intent,
     part: number,
     live: LiveName | undefined,
-    stats: Found,
+    seen: Found,
     head: Head | undefined,
     locked: LockedOperation,
     prepared: Prepared,
   ): Promise<PathBase> {
     const { path } = intent;
-    if (stats.found?.type === "symlink" || stats.found?.type === "other") checkType(intent, stats.found);
+    if (seen.stat?.type === "symlink" || seen.stat?.type === "other") checkType(intent, seen.stat);
     // Before a change from outside is kept, so that a refused request leaves nothing in the store.
-    checkPreconditions(intent, foundAs(stats, head));
-    if (stats.found) checkType(intent, stats.found);
+    checkPreconditions(intent, foundOf({ ...seen, head }));
+    if (seen.stat) checkType(intent, seen.stat);
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
     // which must not fail then, so it is tried here.
     const commitsFirst = !intent.source || makesLink(intent) || locked.plan.operation.intents.length > 1;
@@ -256,7 +244,7 @@ export class Backup {
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     // Where the store has lost the bytes of the head, those of the live file are kept like a change from outside (I18).
-    const isStored = stats.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
+    const isStored = seen.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
       // The record that has a change from outside must be that of the operation whose name its object has (H10).
@@ -268,20 +256,20 @@ export class Backup {
         paths: intents.length,
         inlineBytesMax: inlineBytesOf(this.limits, intents.length),
       };
-      const kept = hasContent(stats.found?.type) ? await this.keep(path, live, options) : undefined;
+      const kept = hasContent(seen.stat?.type) ? await this.keep(path, live, options) : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       // Another program may have made a link of the file since the look.
       if (content?.link) checkType(intent, { type: typeOfContent(content) });
       if (content?.link && !this.journals.packed.isFormat3) throw new LinkMetError(path, "format 3");
       external = kept
-        ? { deleted: false, ...kept, timeMs: stats.found ? outsideSinceMs(stats.found, head) : 0 }
+        ? { deleted: false, ...kept, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
         : { deleted: true };
     }
     if (!isStored && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
     locked.assertHeld();
-    return { intent, live, head, external, content, revision, mtimeNs: stats.found?.mtimeNs ?? 0n };
+    return { intent, live, head, external, content, revision, mtimeNs: seen.stat?.mtimeNs ?? 0n };
   }
 
   private async keep(
@@ -313,10 +301,10 @@ export class Backup {
     const untilMs = performance.now() + (this.volume.kind === "network" ? this.limits.baseSettleMs : 0);
     for (let found = first; ; found = live && (await this.volume.stat(live))) {
       const isHead = await this.isHead(live, found, head);
-      if (isHead) return { found, isHead };
+      if (isHead) return { stat: found, isHead };
       if (!(await locked.attempt.stillStaged())) throw locked.attempt.fencedError();
       if (performance.now() >= untilMs || !head || !(await this.heads.isFromBefore(head, found)))
-        return { found, isHead };
+        return { stat: found, isHead };
       await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
       await this.volume.refresh(head.change.path);
     }

@@ -1,10 +1,10 @@
-import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from "../../errors/index.js";
+import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
 import { type Content, sameBytes, specialBitsIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
-import { ContentCorruptError, digested, readHandle, type Store } from "../../storage/objects/store.js";
+import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
-import { appendWithHoles } from "../../volume/holes.js";
+import { pour, readLive } from "./filling.js";
 import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
@@ -158,11 +158,9 @@ export class Execute {
     const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const rights = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
-    const { mode, owner, acl } = rights;
-    const xattrs = { ...attributes?.xattrs, ...intent.xattrs?.set };
-    for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
-    const wanted = { ...rights, owner: intent.owner ?? owner, xattrs, mtimeNs, isNow: intent.mtimeNs === undefined };
+    const rights = await this.rights.attributesOf(intent, attributes, modeWanted, look?.inheritsNothing);
+    const { mode, acl, xattrs } = rights;
+    const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await draft.fill(held, wanted));
     // The store copies the staged file by its name, so a mode that shuts out its owner has to wait for that.
     const isShut = !written.body && !(mode & OWNER_READS);
@@ -261,12 +259,8 @@ export class Execute {
   ): Promise<Written> {
     const replaced = replacedBy(source, base, bases);
     if (!(error instanceof RevisionCorruptError && replaced)) throw error;
-    const { volume } = this;
-    const read = async function* (content: Content) {
-      await using live = await volume.locate(replaced.intent.path);
-      await using open = await volume.openRead(live);
-      yield* digested(readHandle(open, 0, content.sizeBytes), content, "live file");
-    };
+    const read = (content: Content) =>
+ digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
     await draft.restart();
     const given = { ...(await give(source, base, bases, { read })), known: undefined };
     return await this.pour(given, draft, inlineBytesMax, base.intent).catch((again: unknown) => {
@@ -281,32 +275,22 @@ export class Execute {
     inlineBytesMax: number,
     intent: Intent,
   ) {
-    const { handle } = draft;
     const rules = this.contents?.rulesOf(intent);
     const digest = new Digests(ends);
-    let small: Uint8Array[] | undefined = [];
-    let sizeBytes = 0;
-    try {
-      for await (const chunk of chunks) {
-        rules?.checkSize(known?.content.sizeBytes ?? sizeBytes + chunk.length);
-        if (sizeBytes + chunk.length > this.limits.uploadBytesMax)
-          throw new LimitExceededError({ field: "data", limit: `${this.limits.uploadBytesMax} bytes in one file` });
+    const { sizeBytes, held } = await pour(chunks, draft.handle, {
+      heldBytesMax: inlineBytesMax,
+      uploadBytesMax: this.limits.uploadBytesMax,
+      field: "data",
+      onChunk: (chunk, endBytes) => {
+        rules?.checkSize(known?.content.sizeBytes ?? endBytes);
         if (!known) digest.update(chunk);
-        if (small && sizeBytes + chunk.length > inlineBytesMax) {
-          await draft.discard();
-          if (small.length > 0) await appendWithHoles(handle, Buffer.concat(small), 0);
-          small = undefined;
-        }
-        if (small) small.push(chunk);
-        else await appendWithHoles(handle, chunk, sizeBytes);
-        sizeBytes += chunk.length;
-      }
-    } catch (error) {
+      },
+      onLarge: () => draft.discard(),
+    }).catch((error: unknown) => {
       if (!(error instanceof ContentCorruptError)) throw error;
       const { path: of = intent.path, revision = 0 } = known ?? {};
       throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
-    }
-    const held = small?.length === 1 ? small[0] : small && Buffer.concat(small);
+    });
     const inline = held && { inline: held };
     // A repeated content that is in another record is used again only if it also fits into this one.
     const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);

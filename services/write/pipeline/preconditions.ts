@@ -1,3 +1,6 @@
+import { hasContent } from "../../model/link.js";
+import { etagOf, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
+import type { Stat } from "../../volume/volume.js";
 import { AlreadyExistsError, PathNotFoundError, PreconditionFailedError } from "../../errors/index.js";
 import { type Check, type Intent, isCreateOnly } from "../../model/operation-request.js";
 
@@ -6,6 +9,16 @@ export interface FoundFile {
   readonly type?: string;
   readonly etag: string;
   readonly revision: number;
+}
+
+/** `isHead` says that `stat` is what `head` left at the path. */
+export function foundOf({ stat, isHead, head }: { stat: Stat | undefined; isHead: boolean; head: Head | undefined }): FoundFile | undefined {
+  if (!stat) return undefined;
+  const { type } = stat;
+  if (!hasContent(type)) return { type, etag: "", revision: 0 };
+  return isHead && head
+    ? { type, etag: etagOf(head.record.operation), revision: head.change.revision }
+    : { type, etag: outsideEtagOf(stat), revision: 0 };
 }
 
 /** Whether the change needs a file or a directory at the path. */

@@ -1,7 +1,7 @@
 import { PathNotFoundError } from "../../errors/index.js";
 import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode } from "../../model/acl.js";
 import { type Content, specialBitsIn } from "../../model/content.js";
-import type { Intent } from "../../model/operation-request.js";
+import type { Copied, Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
 import { type FileOwner, unless, type Volume } from "../../volume/volume.js";
 
@@ -71,6 +71,19 @@ export class FilePermissions {
     const parent = await this.inheritedAt(path);
     const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
     return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };
+  }
+
+  /** As `ofFile`, with the owner and the extended attributes that the request sets. */
+  async attributesOf(
+    intent: Placed & Pick<Intent, "xattrs">,
+    source: Copied["attributes"],
+    mode: number | undefined,
+    inheritsNothing = false,
+  ): Promise<FileRights & Pick<Content, "xattrs">> {
+    const rights = await this.ofFile(intent, source, mode, inheritsNothing);
+    const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
+    for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
+    return { ...rights, owner: intent.owner ?? rights.owner, xattrs };
   }
 
   /** Rights of a directory: the given ones, those of `like`, which is being moved here, or else inherited ones. */

@@ -1,0 +1,49 @@
+/** What both commit protocols use to fill a staged file. */
+import { LimitExceededError } from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
+import { readHandle } from "../../storage/objects/store.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import type { Handle, Volume } from "../../volume/volume.js";
+
+/** The first `sizeBytes` of a live file. */
+export async function* readLive(volume: Volume, path: FilePath, sizeBytes: number): AsyncGenerator<Uint8Array> {
+  await using live = await volume.locate(path);
+  await using handle = await volume.openRead(live);
+  yield* readHandle(handle, 0, sizeBytes);
+}
+
+interface Pouring {
+  /** A content up to this size is only gathered, since one call writes it together with the attributes. */
+  readonly heldBytesMax: number;
+  readonly uploadBytesMax: number;
+  /** The field of the request that an error names. */
+  readonly field: string;
+  /** Sees each chunk first, with the size that the content has with it. */
+  onChunk(chunk: Uint8Array, sizeBytes: number): void;
+  /** Comes before the first write. */
+  onLarge?(): Promise<void>;
+}
+
+/** Writes `chunks` into an empty file, with holes for zeros. `held` is a small content, whole and not written. */
+export async function pour(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  handle: Handle,
+  { heldBytesMax, uploadBytesMax, field, onChunk, onLarge }: Pouring,
+): Promise<{ sizeBytes: number; held: Uint8Array | undefined }> {
+  let small: Uint8Array[] | undefined = [];
+  let sizeBytes = 0;
+  for await (const chunk of chunks) {
+    const endBytes = sizeBytes + chunk.length;
+    onChunk(chunk, endBytes);
+    if (endBytes > uploadBytesMax) throw new LimitExceededError({ field, limit: `${uploadBytesMax} bytes in one file` });
+    if (small && endBytes > heldBytesMax) {
+      await onLarge?.();
+      if (sizeBytes > 0) await appendWithHoles(handle, Buffer.concat(small), 0);
+      small = undefined;
+    }
+    if (small) small.push(chunk);
+    else await appendWithHoles(handle, chunk, sizeBytes);
+    sizeBytes = endBytes;
+  }
+  return { sizeBytes, held: small?.length === 1 ? small[0] : small && Buffer.concat(small) };
+}
