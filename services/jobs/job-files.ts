@@ -1,6 +1,6 @@
-import { checkedText, withChecksum } from "../model/checksummed.js";
 import { ulid } from "ulid";
 import { SafeOperationError } from "../errors/index.js";
+import { checkedText, withChecksum } from "../model/checksummed.js";
 import { removeTree } from "../storage/protocol/names.js";
 import { linkOnce, renameOnce } from "../volume/repeats.js";
 import { readWhole } from "../volume/stale-names.js";

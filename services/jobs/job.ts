@@ -1,7 +1,8 @@
 /** What all kinds of jobs keep on the volume. All of it is stored as JSON. */
-import type { TaskName } from "../scheduler/table.js";
+
 import { SafeOperationError } from "../errors/index.js";
 import type { IncarnationId } from "../model/operation.js";
+import type { TaskName } from "../scheduler/table.js";
 import type { StoredError } from "./stored-error.js";
 
 export interface JobRequest {

@@ -1,4 +1,3 @@
-import type { TaskName } from "../scheduler/table.js";
 import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -7,6 +6,7 @@ import { monotonicFactory } from "ulid";
 import { CallerLimitError, DrainingError, OverloadedError, RequestIdReusedError } from "../errors/index.js";
 import { ownedId } from "../model/owned-id.js";
 import { shareOf } from "../model/tally.js";
+import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";

@@ -124,6 +124,9 @@ export class Bases {
     };
     const content = (await unless(["ENOENT"], read()))?.content;
     if (!content || typeOfContent(content) !== base.stat?.type) throw new ChangedMeanwhileError({ path });
-    return { content: content.link ? content : { ...content, body: NO_BODY }, bytes: "inline" in content.body ? content.body.inline : undefined };
+    return {
+      content: content.link ? content : { ...content, body: NO_BODY },
+      bytes: "inline" in content.body ? content.body.inline : undefined,
+    };
   }
 }

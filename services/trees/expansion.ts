@@ -4,8 +4,8 @@ import type { LargeChange, Load, TreeIntent, Whole } from "../model/large-change
 import { depthIn } from "../model/move.js";
 import type { Intent, Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
-import { unless, type Volume } from "../volume/volume.js";
 import { entriesIn, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
+import { unless, type Volume } from "../volume/volume.js";
 
 const PARALLEL = 16;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };

@@ -1,4 +1,3 @@
-import { readLive } from "../write/pipeline/filling.js";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { isPackDamage } from "../history/packs/failures.js";
@@ -16,7 +15,8 @@ import { digestOf, readHandle } from "../storage/objects/store.js";
 import { timeAfter } from "../storage/protocol/clock.js";
 import { outsideSinceMs } from "../storage/protocol/heads.js";
 import { succeeded } from "../volume/volume.js";
-import { type Holding, isExternal, isHeadOf,  type TreeBase } from "./bases.js";
+import { readLive } from "../write/pipeline/filling.js";
+import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Drafts } from "./drafts.js";
 import type { StagedEntry } from "./staging.js";

@@ -1,10 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import {
-  ChangedMeanwhileError,
-  ChecksumMismatchError,
-  RevisionCorruptError,
-} from "../errors/index.js";
+import { ChangedMeanwhileError, ChecksumMismatchError, RevisionCorruptError } from "../errors/index.js";
 import { seenOf } from "../history/claims/workplace.js";
 import { isBorrowed, type PackedBody } from "../history/packs/pack.js";
 import { type Content, sameBytes, specialBitsIn } from "../model/content.js";
@@ -14,19 +10,11 @@ import type { RevisionId } from "../model/loan.js";
 import type { Copied, Operation } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { ContentCorruptError, ownerOf, readHandle } from "../storage/objects/store.js";
-import { pour, readLive } from "../write/pipeline/filling.js";
 import { type Attributes, type Handle, type Inspected, type Name, type Stat, succeeded } from "../volume/volume.js";
+import { pour, readLive } from "../write/pipeline/filling.js";
 import { checkLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
-import {
-  type Bases,
-  type Holding,
-  isExternal,
-  isHeadOf,
-  NO_BODY,
-  SMALL_BYTES_MAX,
-  type TreeBase,
-} from "./bases.js";
+import { type Bases, type Holding, isExternal, isHeadOf, NO_BODY, SMALL_BYTES_MAX, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Places } from "./places.js";
 import { asIntent, type Unit } from "./survey.js";

@@ -1,4 +1,3 @@
-import { foundOf } from "../write/pipeline/preconditions.js";
 import {
   ChangedMeanwhileError,
   DirectoryNotEmptyError,
@@ -11,9 +10,9 @@ import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { Volume } from "../volume/volume.js";
-import { checkCondition, checkPreconditions } from "../write/pipeline/preconditions.js";
+import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
-import { type Bases,  type TreeBase } from "./bases.js";
+import type { Bases, TreeBase } from "./bases.js";
 import { type Intents, makesEntry } from "./intents.js";
 import type { Place, Places } from "./places.js";
 

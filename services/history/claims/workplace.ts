@@ -1,7 +1,7 @@
 /** The files of a large transaction below `trees/<operation>/`, and the plan by which any replica can publish it. */
 
-import { checkedText, withChecksum } from "../../model/checksummed.js";
 import type { DirectoryRights } from "../../model/acl.js";
+import { checkedText, withChecksum } from "../../model/checksummed.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";

@@ -1,5 +1,5 @@
-import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { z } from "zod";
+import { checkedText, withChecksum } from "../../model/checksummed.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { Policy } from "./policy.js";

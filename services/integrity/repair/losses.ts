@@ -1,7 +1,8 @@
 /** Says which revisions the volume no longer has. */
-import { walk } from "../../read/query/tree.js";
+
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { walk } from "../../read/query/tree.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { digestOf, objectNameOf } from "../../storage/objects/store.js";

@@ -1,9 +1,10 @@
 /** What is left of a job's work. The live trees say that, so a job stores no plan and no place in one. */
-import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
+
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/path.js";
-import { type EntryType, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { entriesIn, type WalkedEntry, walk } from "../../read/query/tree.js";
+import { type EntryType, type Stat, unless, type Volume } from "../../volume/volume.js";
 import { assertCopied } from "./copies.js";
 import type { TreeWork } from "./job.js";
 
@@ -48,8 +49,13 @@ export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge
 export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<Step> {
   const list = async ({ path, there }: Visit): Promise<Visit[]> => {
     const taken = new Map<string, EntryType>();
-    await forEachInSlices(there ? await volume.listLive(targetOf(work, path)) : [], ({ name, type }) => taken.set(name, type));
-    return await mapInSlices(await entriesIn(volume, path), (each) => ({ ...each, there: taken.get(baseNameOf(each.path)) }));
+    await forEachInSlices(there ? await volume.listLive(targetOf(work, path)) : [], ({ name, type }) =>
+      taken.set(name, type),
+    );
+    return await mapInSlices(await entriesIn(volume, path), (each) => ({
+      ...each,
+      there: taken.get(baseNameOf(each.path)),
+    }));
   };
   for await (const [{ path, type, there }, isLeft] of walk(await topOf(volume, work, mayMerge), list)) {
     if (isLeft) {

@@ -7,11 +7,12 @@
  *
  * Either way, the digest is that of the bytes that were read. sync-scan.ts has the first one by synchronous calls.
  */
-import { type Content, specialBitsIn } from "../../model/content.js";
-import { linkContent } from "../../model/link.js";
+
 import { createHash, hash } from "node:crypto";
 import { NO_ACL } from "../../model/acl.js";
+import { type Content, specialBitsIn } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
+import { linkContent } from "../../model/link.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";

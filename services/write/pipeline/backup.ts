@@ -1,4 +1,3 @@
-import type { Outside } from "../../volume/scan/steady-read.js";
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { Coverage } from "../../index/redis/coverage.js";
 import type { Known } from "../../index/redis/index.js";
@@ -21,14 +20,9 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Store } from "../../storage/objects/store.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
-import {
-  bridged,
-  type Head,
-  type Heads,
-  ignoreDamage,
-  outsideSinceMs,
-} from "../../storage/protocol/heads.js";
+import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
+import type { Outside } from "../../volume/scan/steady-read.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";

@@ -1,10 +1,10 @@
-import { isUnchanged } from "../../volume/scan/scanner.js";
-import { type Outside, readAnyway } from "../../volume/scan/steady-read.js";
 import { VolumeFullError } from "../../errors/index.js";
 import { sameSpecialBits, specialBitsIn } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
+import { isUnchanged } from "../../volume/scan/scanner.js";
+import { type Outside, readAnyway } from "../../volume/scan/steady-read.js";
 import { isSpending } from "../../volume/spending.js";
 import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 

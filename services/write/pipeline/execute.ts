@@ -4,13 +4,13 @@ import { allOf, eachOf } from "../../model/each.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
-import { pour, readLive } from "./filling.js";
 import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
 import { Digests } from "./digests.js";
 import type { Drafted } from "./drafted.js";
+import { pour, readLive } from "./filling.js";
 import { type Filling, type Given, give, replacedFile } from "./given.js";
 import { type Group, intentOf } from "./group.js";
 import { Lending, replacedBy } from "./lending.js";
@@ -260,7 +260,7 @@ export class Execute {
     const replaced = replacedBy(source, base, bases);
     if (!(error instanceof RevisionCorruptError && replaced)) throw error;
     const read = (content: Content) =>
- digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
+      digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
     await draft.restart();
     const given = { ...(await give(source, base, bases, { read })), known: undefined };
     return await this.pour(given, draft, inlineBytesMax, base.intent).catch((again: unknown) => {

@@ -35,7 +35,8 @@ export async function pour(
   for await (const chunk of chunks) {
     const endBytes = sizeBytes + chunk.length;
     onChunk(chunk, endBytes);
-    if (endBytes > uploadBytesMax) throw new LimitExceededError({ field, limit: `${uploadBytesMax} bytes in one file` });
+    if (endBytes > uploadBytesMax)
+      throw new LimitExceededError({ field, limit: `${uploadBytesMax} bytes in one file` });
     if (small && endBytes > heldBytesMax) {
       await onLarge?.();
       if (sizeBytes > 0) await appendWithHoles(handle, Buffer.concat(small), 0);

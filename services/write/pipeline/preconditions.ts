@@ -1,8 +1,8 @@
+import { AlreadyExistsError, PathNotFoundError, PreconditionFailedError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
+import { type Check, type Intent, isCreateOnly } from "../../model/operation-request.js";
 import { etagOf, type Head, outsideEtagOf } from "../../storage/protocol/heads.js";
 import type { Stat } from "../../volume/volume.js";
-import { AlreadyExistsError, PathNotFoundError, PreconditionFailedError } from "../../errors/index.js";
-import { type Check, type Intent, isCreateOnly } from "../../model/operation-request.js";
 
 /** What a path holds, for preconditions. `revision` is 0 for what is no revision, such as a change from outside. */
 export interface FoundFile {
@@ -12,7 +12,15 @@ export interface FoundFile {
 }
 
 /** `isHead` says that `stat` is what `head` left at the path. */
-export function foundOf({ stat, isHead, head }: { stat: Stat | undefined; isHead: boolean; head: Head | undefined }): FoundFile | undefined {
+export function foundOf({
+  stat,
+  isHead,
+  head,
+}: {
+  stat: Stat | undefined;
+  isHead: boolean;
+  head: Head | undefined;
+}): FoundFile | undefined {
   if (!stat) return undefined;
   const { type } = stat;
   if (!hasContent(type)) return { type, etag: "", revision: 0 };
