@@ -50,8 +50,12 @@ export function growthGoal(usages: readonly Pick<Usage, "atMs" | "residentMb">[]
 }
 
 export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Goal {
+  // A kill does not excuse a snapshot that was late before it.
   const meetsKill = ({ fromMs, toMs }: Span): boolean =>
-    kills.some(({ atMs, downMs }) => atMs <= toMs && fromMs <= atMs + Math.max(downMs, DYING_MS));
+    kills.some(
+      ({ atMs, downMs }) =>
+        atMs <= Math.min(toMs, fromMs + SNAPSHOT_MS_MAX) && fromMs <= atMs + Math.max(downMs, DYING_MS),
+    );
   const msOf = (some: readonly Span[]): number[] => some.map(({ fromMs, toMs }) => toMs - fromMs);
   const [alone, met] = [msOf(calls.filter((call) => !meetsKill(call))), msOf(calls.filter(meetsKill))];
   const longest = (all: readonly number[]): string => `${Math.max(0, ...all).toLocaleString("en")} ms`;
@@ -59,12 +63,12 @@ export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Go
   return {
     what: `no snapshot over ${SNAPSHOT_MS_MAX / 1_000} s, unless it meets a kill or the ${DYING_MS / 1_000} s after one`,
     found: `${slow} of ${alone.length} took longer, and the longest ${longest(alone)}; ${met.length} met a kill, and took up to ${longest(met)}`,
-    isMet: slow === 0,
+    isMet: alone.length === 0 ? undefined : slow === 0,
   };
 }
 
 const verdictOf = ({ isMet }: Goal): string =>
-  isMet === undefined ? "needs an hour" : isMet ? "**met**" : "**missed**";
+  isMet === undefined ? "needs a longer run" : isMet ? "**met**" : "**missed**";
 
 export const goalTable = (goals: readonly Goal[]): string[] => [
   "| goal | found | |",

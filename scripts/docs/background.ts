@@ -1,4 +1,5 @@
 /** Makes docs/internals/background.md from the tables of the scheduler and of the memory. */
+import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
 import { type Row, TASKS, WAITS } from "../../services/scheduler/table.js";
 import type { Page } from "./page.js";
 
@@ -25,11 +26,36 @@ Every replica runs every task, but for those *on duty* (\`duty.ts\`). A duty sta
 to write the note has it. The mirror and the verification have such a note. Without one, as for compaction or on a full volume, the oldest replica with a heartbeat is on duty.
 Two replicas that both think so do no harm.`;
 
+const MEMORY = `## Memory
+
+\`memoryBytesMax\` bounds the resident size. A tenth of it is left for garbage. The process takes its own part, and the rest is *room*: 261 MiB by default.
+Calls may draw seven eighths of the room, as a [scarce place](../caller-limits.md). Background work draws without asking. Caches get half of what both leave.
+
+The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of the budget. From three quarters on,
+freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
+
+Not counted are the bytes that wait in the flow-control windows of calls that have not begun, and the listings of single directories, up to \`listEntriesMax\`.`;
+
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 
 const timeOf = (each: string | number): string =>
   typeof each === "string" ? `\`${each}\`` : each < 1_000 ? `${each} ms` : `${each / 1_000} s`;
+
+const sizeOf = (bytes: number): string =>
+  bytes >= 2 ** 20 ? `${Math.round(bytes / 2 ** 20)} MiB` : bytes >= 1024 ? `${bytes / 1024} KiB` : `${bytes} B`;
+
+const workRow = ({ what, unit, unitBytes, atLimit }: WorkKind): string[] => [
+  what,
+  `${sizeOf(unitBytes)} for each ${unit}`,
+  atLimit,
+];
+
+function cacheRow({ what, unit, unitBytes, limit, idleMs }: CacheKind): string[] {
+  const each = unitBytes === 1 ? "" : `, at ${sizeOf(unitBytes)} for each ${unit}`;
+  const most = typeof limit === "string" ? `\`${limit}\`${each}` : sizeOf(limit * unitBytes);
+  return [what, most, Number.isFinite(idleMs) ? timeOf(idleMs) : "never"];
+}
 
 function doingOf({ does, isSingle, isDuty, calls }: Row): string {
   const notes = [isDuty && "on duty", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
@@ -57,6 +83,14 @@ export function backgroundPage(): Page {
     "They need nothing alone either. A failed run is reported, and the next one follows.",
     tableOf(["task", "pause between two runs", "does"], periodic),
     DUTY,
+    MEMORY,
+    tableOf(
+      ["the process", "takes about"],
+      PROCESS.map(({ what, bytes }) => [what, sizeOf(bytes)]),
+    ),
+    tableOf(["call or job", "draws", "at the limit it"], Object.values(CALLS).map(workRow)),
+    tableOf(["background work", "draws", "at the limit it"], Object.values(BACKGROUND).map(workRow)),
+    tableOf(["cache", "its own limit", "an unused entry goes after"], Object.values(CACHES).map(cacheRow)),
   ];
   return { path: "docs/internals/background.md", text: parts.join("\n\n") };
 }

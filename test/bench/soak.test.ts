@@ -156,10 +156,11 @@ test("the soak misses its goals with a peak above the budget, a replica that gro
     ).isMet;
   };
   assert.deepEqual([grows(120, 5), grows(120, 15), grows(5, 0)], [true, false, undefined]);
+  const quick = { fromMs: 0, toMs: 100 };
   const isQuick = (fromMs: number, toMs: number) =>
-    snapshotGoal([{ fromMs, toMs }], [{ atMs: 60_000, member: "killed-1", downMs: 2_000 }]).isMet;
+    snapshotGoal([quick, { fromMs, toMs }], [{ atMs: 60_000, member: "killed-1", downMs: 2_000 }]).isMet;
   assert.deepEqual(
-    [isQuick(0, 5_000), isQuick(0, 5_001), isQuick(55_000, 80_000), isQuick(65_000, 80_000), isQuick(80_000, 90_000)],
+    [isQuick(0, 5_000), isQuick(0, 70_000), isQuick(55_000, 80_000), isQuick(65_000, 80_000), isQuick(80_000, 90_000)],
     [true, false, true, true, false],
   );
 });
