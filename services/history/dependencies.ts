@@ -11,6 +11,7 @@ import type { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./store/archive.js";
 import type { TrustedTime } from "./time/trusted-time.js";
+import type { Emitter } from "../model/emitter.js";
 
 export interface HistoryLimits {
   readonly compactMs: number;
@@ -26,7 +27,7 @@ export interface HistoryLimits {
 export type Fetched =
   | { readonly result: "sound" | "fetched" | "absent" }
   | { readonly result: "away"; readonly why: string };
-export type FetchPack = (name: string, signal?: AbortSignal) => Promise<Fetched>;
+export type PackWanted = Emitter<[name: string, signal: AbortSignal | undefined], Promise<Fetched>>;
 
 /** What compaction and retention work with. */
 export interface HistoryDependencies {

@@ -19,7 +19,7 @@ import { Maintenance } from "./compaction/maintenance.js";
 import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
-import type { FetchPack, HistoryDependencies } from "./dependencies.js";
+import type { HistoryDependencies, PackWanted } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";
 import type { Counts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
@@ -33,6 +33,7 @@ import { isCarried } from "./retention/carried-policies.js";
 import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
+import { Emitter } from "../model/emitter.js";
 
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
@@ -47,8 +48,8 @@ export class History {
   readonly barrier: Barrier;
   readonly retirement: Retirement;
   readonly snapshotting: Snapshots;
-  /** Set where there is a mirror. */
-  fetchPack: FetchPack | undefined;
+  /** Asks the mirror for a pack. Without a mirror there is no answer. */
+  readonly packWanted: PackWanted = new Emitter();
   private readonly upgrades: Upgrades;
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, Counts>();
@@ -314,7 +315,7 @@ export class History {
     return dependencies.scheduler.run(task, signal, async () => {
       await upgrade(dependencies);
       await dependencies.time.look();
-      return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.fetchPack));
+      return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });
   }
 }

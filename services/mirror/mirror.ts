@@ -84,19 +84,18 @@ export class Mirror {
       sealer: { volumeId, keys, nextOperation: () => incarnation.nextOperation() },
       locationId: hash("sha256", store.url).slice(0, 16),
     };
-    this.shipper = new Shipper(this.dependencies);
+    this.shipper = new Shipper(this.dependencies, () => {
+      if (this.note.wholeMs === undefined) return;
+      listener.emptied();
+      this.note = { ...this.note, wholeMs: undefined, stateMs: undefined, sinceMs: Date.now() };
+    });
     this.notes = new NoteFile(this.dependencies);
     this.expiry = new Expiry(this.dependencies);
     this.selfRepair = new SelfRepair(this.dependencies, (place) => listener.fetched(place));
     const nowMs = Date.now();
     this.note = { shipper: incarnation.id, takenMs: nowMs, sinceMs: nowMs, expiryMs: nowMs, pendingBytes: 0 };
-    this.shipper.onEmpty = () => {
-      if (this.note.wholeMs === undefined) return;
-      listener.emptied();
-      this.note = { ...this.note, wholeMs: undefined, stateMs: undefined, sinceMs: Date.now() };
-    };
-    parts.history.fetchPack = (name, signal) => this.selfRepair.fetch(name, signal);
-    parts.archive.onSuspect = (name) => this.selfRepair.suspect(name);
+    parts.history.packWanted.subscribe((name, signal) => this.selfRepair.fetch(name, signal));
+    parts.archive.suspected.subscribe((name) => this.selfRepair.suspect(name));
   }
 
   get sentBytes(): number {

@@ -48,8 +48,6 @@ export class Shipper {
   pendingBytes = 0;
   sentBytes = 0;
   newest: Newest | undefined;
-  /** Called when the mirror turns out to have no state at all. */
-  onEmpty: () => void = () => undefined;
   readonly lineage: Lineage;
   readonly audit: AuditShipper;
   private readonly cuts: Cuts;
@@ -59,7 +57,11 @@ export class Shipper {
   /** By the name of their pack. */
   private objects = new Map<string, readonly LooseObject[]>();
 
-  constructor(private readonly dependencies: MirrorDependencies) {
+  constructor(
+    private readonly dependencies: MirrorDependencies,
+    /** Called when the mirror turns out to have no state at all. */
+    private readonly onEmpty: () => void,
+  ) {
     this.cuts = new Cuts(dependencies);
     this.lineage = new Lineage(dependencies);
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));

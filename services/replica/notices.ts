@@ -12,6 +12,7 @@ import { DoubtError } from "../storage/protocol/found.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
+import { Emitter } from "../model/emitter.js";
 
 /** How many damaged contents this replica remembers, to report each once. Beyond that it reports no more. */
 const DAMAGES_MAX = 1_000;
@@ -35,8 +36,8 @@ export class Notices {
   readonly incidents: Incidents;
   /** What keeps committed changes from being visible, by their owners. */
   readonly obstacles = new Map<string, SafeOperationError>();
-  /** Hears whether all committed changes are visible. */
-  onPublication: (isPublished: boolean) => void = () => undefined;
+  /** Tells whether all committed changes are visible. */
+  readonly publication = new Emitter<[isPublished: boolean]>();
 
   constructor(ledger: Ledger, limits: IncidentLimits, onError: (incident: string, error: unknown) => void) {
     this.incidents = new Incidents(ledger, limits, onError);
@@ -95,14 +96,14 @@ export class Notices {
     if (known && !isOutdatedBy(known, error)) return;
     this.incidents.close(`unpublished ${owner}`);
     this.obstacles.set(owner, error);
-    this.onPublication(false);
+    this.publication.emit(false);
     const { message, metadata } = error;
     const about = { path: metadata.path ?? "", operation: metadata.operation_id ?? "", traceId };
     this.incidents.open(`unpublished ${owner}`, { kind: "VOLUME", message, outcome: "COMMITTED", ...about });
   }
 
   published(owner: string): void {
-    if (this.obstacles.delete(owner)) this.onPublication(this.obstacles.size === 0);
+    if (this.obstacles.delete(owner)) this.publication.emit(this.obstacles.size === 0);
     this.incidents.close(`unpublished ${owner}`);
   }
 

@@ -147,7 +147,7 @@ export class Replica implements ReplicaState {
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.components.monitoring.start();
-    this.components.notices.onPublication = (isPublished) => server.setPublished(isPublished);
+    this.components.notices.publication.subscribe((isPublished) => server.setPublished(isPublished));
     // A volume that was made with a later format has never admitted version 0.1.0.
     if (await isFromFormat1(engine.volume))
       this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
@@ -214,7 +214,7 @@ export class Replica implements ReplicaState {
     await this.timetable.begin("recovered");
     this.takesChanges = true;
     // The periodic note reports a failure.
-    engine.leases.onWake = () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined);
+    engine.leases.woken.subscribe(() => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined));
     await this.timetable.begin("serving");
     if (mirror) this.ending.push(mirror.closeAt(this.draining.signal));
   }

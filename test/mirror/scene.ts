@@ -56,7 +56,7 @@ export class Scene {
 
   async member({ limits, url = this.url, root = this.world.root, ...options }: MemberOptions = {}) {
     const core = await this.world.on(root).core({ ...options, config: { ...SMALL, ...options.config } });
-    core.leases.onWake = () => void core.history.barrier.note().catch(() => undefined);
+    core.leases.woken.subscribe(() => void core.history.barrier.note().catch(() => undefined));
     const real = await openStore(url);
     const seen = {
       calls: [] as string[],

@@ -5,7 +5,7 @@ import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
 import { isFull } from "../../volume/spending.js";
 import { DurabilityError } from "../../volume/volume.js";
-import type { FetchPack, HistoryDependencies } from "../dependencies.js";
+import type { PackWanted, HistoryDependencies } from "../dependencies.js";
 import { expiredLoans } from "../loans/expired-loans.js";
 import { forgetsAny } from "../manifest/deleted.js";
 import { withoutExpired } from "../manifest/keeping.js";
@@ -57,7 +57,7 @@ export class Maintenance {
     /** Packs that this replica has found damaged. The background does not try them again. */
     private readonly damaged: Set<string>,
     private readonly signal: AbortSignal | undefined,
-    private readonly fetchPack?: FetchPack,
+    private readonly packWanted?: PackWanted,
   ) {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweep = new Sweep(dependencies);
@@ -332,7 +332,7 @@ export class Maintenance {
    */
   private async mend(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
     const { volume, warn } = this.dependencies;
-    const { result } = (await this.fetchPack?.(damage.pack, this.signal)) ?? {};
+    const { result } = (await this.packWanted?.emit(damage.pack, this.signal)[0]) ?? {};
     if (result === "fetched") return;
     this.mended.add(damage.pack);
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));

@@ -24,6 +24,7 @@ import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
+import { Emitter } from "../../model/emitter.js";
 
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
@@ -33,8 +34,8 @@ export class Archive implements Packed, PackedContents {
   readonly packs: Packs;
   readonly tables: HeadTables;
   private readonly gaps = new Cache<string, readonly Gap[]>("gaps", { unitsOf: (gaps) => 4 + gaps.length });
-  /** Hears the name of each pack in which a read has met damage, so that the mirror can replace it. */
-  onSuspect: (pack: string) => void = () => undefined;
+  /** Names each pack in which a read has met damage, so that the mirror can replace it. */
+  readonly suspected = new Emitter<[pack: string]>();
 
   constructor(
     readonly manifests: Manifests,
@@ -345,7 +346,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   private noted(error: unknown): unknown {
-    if (isPackDamage(error)) this.onSuspect(error.pack);
+    if (isPackDamage(error)) this.suspected.emit(error.pack);
     return error;
   }
 

@@ -46,7 +46,7 @@ export async function* checkPack(
     return damageIn({ ...scope, takes }, pack, paths);
   };
   const isBroken = damage.isMissing || damage.places.size > 0;
-  const fetched = isBroken && !scope.dryRun ? await scope.history.fetchPack?.(pack.name, scope.signal) : undefined;
+  const fetched = isBroken && !scope.dryRun ? await scope.history.packWanted.emit(pack.name, scope.signal)[0] : undefined;
   if (fetched && fetched.result !== "absent") {
     const [[offset, what] = [0, ""]] = damage.places;
     const found = damage.isMissing ? `${storeName} is missing.` : `${storeName} is damaged at byte ${offset}: ${what}.`;
@@ -85,11 +85,11 @@ export async function* checkPack(
 /** A content may be lost only because its lender lies in a damaged pack whose turn has not come. True if one is back. */
 async function* fetchLenders(scope: VerifyContext): AsyncGenerator<Finding, boolean> {
   const { history, loans } = scope;
-  if (!history.fetchPack || scope.dryRun || loans.hasFetchedLenders) return false;
+  if (scope.dryRun || loans.hasFetchedLenders) return false;
   loans.hasFetchedLenders = true;
   let isAnyBack = false;
   for (const { name, sizeBytes } of (await scope.manifest()).packs) {
-    const { result } = await history.fetchPack(name, scope.signal);
+    const { result } = (await history.packWanted.emit(name, scope.signal)[0]) ?? {};
     await scope.throttle.spend(sizeBytes);
     if (result !== "fetched") continue;
     isAnyBack = true;

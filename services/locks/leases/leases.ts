@@ -18,6 +18,7 @@ import { LockServer, type Safety } from "./server.js";
 import { pathTarget } from "./target.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
+import { Emitter } from "../../model/emitter.js";
 
 export type { HeldLease, LeaseRequest };
 
@@ -47,8 +48,8 @@ export class Leases {
   private askers = 0;
   /** The incarnation that listings show as the owner. */
   incarnation = "";
-  /** Called when a replica calls `wakeReplicas`. */
-  onWake: () => void = () => undefined;
+  /** A replica has called `wakeReplicas`. */
+  readonly woken = new Emitter();
 
   constructor(
     urls: readonly string[],
@@ -62,7 +63,7 @@ export class Leases {
     const listener = {
       go: (server: LockServer, id: LeaseId) => this.waiters.get(id)?.go(server),
       want: (id: LeaseId, rank: number) => this.want(id, rank),
-      wake: () => this.onWake(),
+      wake: () => this.woken.emit(),
     };
     const own: Safety = {
       isNothingGranted: async () =>
