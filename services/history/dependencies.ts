@@ -12,6 +12,7 @@ import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./store/archive.js";
 import type { TrustedTime } from "./time/trusted-time.js";
 import type { Emitter } from "../model/emitter.js";
+import type { Waiting } from "../storage/protocol/waiting.js";
 
 export interface HistoryLimits {
   readonly compactMs: number;
@@ -38,6 +39,7 @@ export interface HistoryDependencies {
   readonly checkpoints: Checkpoints;
   readonly checkpointer: Pick<Checkpointer, "run" | "vouch" | "barrier">;
   readonly batons: Batons;
+  readonly waiting: Waiting;
   readonly heads: Heads;
   readonly store: Store;
   readonly limits: HistoryLimits;

@@ -34,7 +34,6 @@ import type { Part } from "../storage/protocol/part.js";
 import { Resolver } from "../storage/protocol/resolver.js";
 import { stagedNameIn } from "../storage/protocol/staging.js";
 import { Takeover } from "../storage/protocol/takeover.js";
-import { Waiting } from "../storage/protocol/waiting.js";
 import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
@@ -146,8 +145,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   // Before dead incarnations are closed, which would hide how long the volume was not served.
   if (dependencies.timeNotes) await time.look();
   index.restOn(journals);
+  const { waiting } = storage;
   const resolver = new Resolver(volume, journals);
-  const waiting = new Waiting(volume, journals, batons);
   const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
   batons.seemsLost.subscribe((path, operation) => lostBatons.check(path, operation));
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
@@ -254,6 +253,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     batons,
     tails,
     resolver,
+    waiting,
     incarnation,
     config.incarnationDeadMs,
     listener.stuck,
@@ -264,17 +264,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     },
   );
   const repair = new Repair(index, journals, incarnation.id, announcer, tails);
-  const replay = new Replay(
-    volume,
-    journals,
-    checkpoints,
-    batons,
-    heads,
-    store,
-    incarnation,
-    survivor,
-    config.recoverParallel,
-  );
+  const replay = new Replay({ ...storage, volume, incarnation }, survivor, config.recoverParallel);
   const uploads = new Uploads(volume, incarnation, config);
   const scheduler = new Scheduler();
   const historyParts: HistoryDependencies & { limits: Config } = {
@@ -284,6 +274,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     journals,
     checkpoints,
     batons,
+    waiting,
     heads,
     store,
     limits: config,

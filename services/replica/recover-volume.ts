@@ -37,12 +37,10 @@ async function recover(volume: Volume, config: Config): Promise<Recovered> {
   if (standing !== "BEHIND") return standing;
   await assertServable(volume, { keys: await readPackKeys(config) });
   return await Visit.run(volume, config, async (visit) => {
-    const { journals, checkpoints, batons, heads, store } = await visit.storage();
+    const storage = await visit.storage();
     await new RepairMark(volume).assertNotBegun();
-    const closing = new Closing(volume, batons);
-    const { incarnation } = visit;
-    const parallel = config.recoverParallel;
-    const replay = new Replay(volume, journals, checkpoints, batons, heads, store, incarnation, closing, parallel);
+    const parts = { ...storage, volume, incarnation: visit.incarnation };
+    const replay = new Replay(parts, new Closing(volume, storage.batons), config.recoverParallel);
     // Without a result, another process has recovered the volume meanwhile.
     return (await replay.runIfNeeded()) ?? "CURRENT";
   });

@@ -17,7 +17,8 @@ import { isDamage } from "../storage/protocol/heads.js";
 import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { findForeignControl } from "../volume/control-owner.js";
 import { CONTROL } from "../volume/root.js";
-import { codeOf, VolumeRefusedError } from "../volume/volume.js";
+import { VolumeRefusedError } from "../volume/volume.js";
+import { isDenied } from "../volume/denied.js";
 
 export interface Refusal {
   /** The line of the log. */
@@ -60,15 +61,15 @@ export function refusalOf(error: unknown, root: string): Refusal | undefined {
   return { what: "the history is damaged", code: EXIT_FAILED, error: (error as Error).message, file, advice };
 }
 
-const isDenied = (error: unknown): boolean =>
-  error instanceof Error && (["EACCES", "EPERM"].includes(codeOf(error) ?? "") || isDenied(error.cause));
+const hasDeniedCause = (error: unknown): boolean =>
+  error instanceof Error && (isDenied(error) || hasDeniedCause(error.cause));
 
 /** What to say instead if the start was denied a file, and `.safefile` has one of another user. That is no damage. */
 export async function foreignFileOf(
   error: unknown,
   root: string,
 ): Promise<Pick<Refusal, "what" | "file" | "advice"> | undefined> {
-  const found = isDenied(error) && (await findForeignControl(root));
+  const found = hasDeniedCause(error) && (await findForeignControl(root));
   if (!found) return undefined;
   const uid = process.geteuid?.();
   const command = `chown -Rh --from=${found.uid} ${uid} ${shellWord(path.resolve(root, CONTROL))}`;

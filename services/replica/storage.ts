@@ -23,6 +23,7 @@ import { openLane } from "../storage/protocol/lane/lane.js";
 import type { IndexedHead } from "../storage/protocol/lost-changes.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { codeOf, type Volume } from "../volume/volume.js";
+import { Waiting } from "../storage/protocol/waiting.js";
 
 /** How many damages are remembered, so that each is reported once. */
 const DAMAGES_MAX = 10_000;
@@ -97,6 +98,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpoints,
     checkpointer,
     batons,
+    waiting: new Waiting(volume, journals, batons),
     heads: new Heads(volume, journals, config.headsCachedMax, batons, options.indexedHead),
     store,
   };

@@ -1,7 +1,6 @@
 import type { DescService } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
-import type { FileOpsService } from "#gen/file_ops_service_pb.js";
 import type { TlsFiles } from "../../access/access.js";
 import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Reloaded } from "../../config/named-files.js";
@@ -37,8 +36,6 @@ const SESSION_MEGABYTES_MAX = 64;
 const PUBLICATION = "safefile.publication";
 
 const PLAIN = grpc.ServerCredentials.createInsecure();
-
-export type FileOpsHandlers = Handlers<typeof FileOpsService>;
 
 /** The gRPC server: the services, health and reflection. The console opens and closes with it. */
 export class Server {

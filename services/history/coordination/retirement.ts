@@ -16,7 +16,6 @@ import {
 import { GONE } from "../../storage/protocol/baton-files.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { committedName, namesIn } from "../../storage/protocol/names.js";
-import { Waiting } from "../../storage/protocol/waiting.js";
 import { succeeded, unless } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { type Barrier, BarrierHeldError, type Goal } from "./barrier.js";
@@ -180,12 +179,12 @@ export class Retirement {
 
   /** The names in the directory of a path; undefined while an operation is at work there. */
   private async finishedIn(directory: string, hash: PathHash) {
-    const { volume, journals, batons } = this.dependencies;
+    const { volume, waiting } = this.dependencies;
     let names = await this.list(directory);
     let baton = newestBaton({ hash }, names);
     // A reader has published its change, or a replica that died before it moved the baton. The next round notes it.
     if (baton && isWaiting(baton) && !(await volume.isThere(volume.control(committedName(baton.last)))))
-      await new Waiting(volume, journals, batons).end([baton]);
+      await waiting.end([baton]);
     // An operation that died before it had a record has left its baton, and no survivor knows of that path.
     if (
       baton &&

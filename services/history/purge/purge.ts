@@ -6,7 +6,6 @@ import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
-import { Waiting } from "../../storage/protocol/waiting.js";
 import type { Lapse } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { hotAmong } from "../coordination/offer.js";
@@ -80,8 +79,7 @@ export class Purge {
 
   /** A path whose last change is not published still shows what the purge is to remove. */
   private async assertPublished(): Promise<void> {
-    const { volume, journals, batons } = this.dependencies;
-    for (const error of await new Waiting(volume, journals, batons).retryAll())
+    for (const error of await this.dependencies.waiting.retryAll())
       if (error.paths.some((path) => isWithin(path, this.target.path))) throw toClientError(error);
   }
 

@@ -89,9 +89,10 @@ async function* fetchLenders(scope: VerifyContext): AsyncGenerator<Finding, bool
   loans.hasFetchedLenders = true;
   let isAnyBack = false;
   for (const { name, sizeBytes } of (await scope.manifest()).packs) {
-    const { result } = (await history.packWanted.emit(name, scope.signal)[0]) ?? {};
+    const answer = await history.packWanted.emit(name, scope.signal)[0];
+    if (!answer) break;
     await scope.throttle.spend(sizeBytes);
-    if (result !== "fetched") continue;
+    if (answer.result !== "fetched") continue;
     isAnyBack = true;
     const storeName = `${PACKS_DIRECTORY}/${name}`;
     const message = `${storeName} was damaged or missing. It was fetched from the mirror.`;

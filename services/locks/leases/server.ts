@@ -142,11 +142,6 @@ export class LockServer {
     return this.client.status === "ready" && !this.silent;
   }
 
-  /** Whether there is no open connection, on which unanswered commands could pile up. */
-  get isLetGo(): boolean {
-    return this.client.status !== "ready";
-  }
-
   /** Whether its vote counts at this moment. */
   get isVoting(): boolean {
     return this.votingRun !== undefined && this.isConnected;

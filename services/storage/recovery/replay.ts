@@ -12,7 +12,7 @@ import { type Heads, ignoreDamage, isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { remedyOf } from "../protocol/remedy.js";
 import { blankRecord, UnpublishedError } from "../protocol/unpublished.js";
-import { Waiting } from "../protocol/waiting.js";
+import type { Waiting } from "../protocol/waiting.js";
 import { Boots } from "./boots.js";
 import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
@@ -50,6 +50,18 @@ interface Course {
   republished: number;
 }
 
+/** What a replay works on. */
+interface ReplayParts {
+  readonly volume: Volume;
+  readonly journals: Journals;
+  readonly checkpoints: Checkpoints;
+  readonly batons: Batons;
+  readonly heads: Heads;
+  readonly store: Store;
+  readonly incarnation: Incarnation;
+  readonly waiting: Waiting;
+}
+
 /**
  * Brings a local volume back to what was acknowledged, after its host may have lost power: names may have gone back in
  * time and unsynced contents may be gone, but the journals are durable. It runs before the replica serves anything.
@@ -69,17 +81,12 @@ export class Replay {
   private readonly generations: Generations;
 
   constructor(
-    private readonly volume: Volume,
-    private readonly journals: Journals,
-    private readonly checkpoints: Checkpoints,
-    private readonly batons: Batons,
-    private readonly heads: Heads,
-    store: Store,
-    private readonly incarnation: Incarnation,
+    private readonly parts: ReplayParts,
     private readonly closing: Pick<Closing, "close">,
     /** How many paths are worked on at once. */
     private readonly parallel: number,
   ) {
+    const { volume, batons, heads, store, incarnation } = parts;
     this.boots = new Boots(volume);
     this.repairs = new Repairs(volume, batons, heads, store, incarnation, this.boots);
     this.generations = new Generations(volume);
@@ -104,7 +111,7 @@ export class Replay {
   /** The obstacle of the first path that the replay has left, and that no change has repaired since. */
   async firstObstacle(): Promise<UnpublishedError | undefined> {
     for (const [path, error] of this.obstacles) {
-      const baton = await this.batons.look(path);
+      const baton = await this.parts.batons.look(path);
       if (baton && isRepair(baton.owner) && !isFinished(baton)) return error;
       this.obstacles.delete(path);
     }
@@ -123,12 +130,12 @@ export class Replay {
 
   private async begin(): Promise<Course> {
     const before = await this.boots.before();
-    const past = await Past.read(this.journals, this.checkpoints, this.batons, "unresolved", this.parallel);
+    const past = await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel);
     this.history = past.history();
     const { paths, leftOut } = this.history;
     const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
     // A checkpoint has made the files and batons of such an operation durable, so it goes on waiting.
-    for await (const [operation, batons] of new Waiting(this.volume, this.journals, this.batons).all()) {
+    for await (const [operation, batons] of this.parts.waiting.all()) {
       if (past.isUnresolved(operation)) continue;
       kept.add(operation);
       // A record of a later epoch shows that the path was published, and that the cut has brought its baton back.
@@ -138,7 +145,7 @@ export class Replay {
       before,
       past,
       history: this.history,
-      leftovers: new Leftovers(this.volume, this.journals, before, kept),
+      leftovers: new Leftovers(this.parts.volume, this.parts.journals, before, kept),
       notAborted: [...leftOut],
       open,
       refused: [],
@@ -155,12 +162,12 @@ export class Replay {
     await this.endClaims(course);
     await this.repairAll(course, parallel);
     if (this.repairs.obstacle) throw this.repairs.obstacle;
-    await this.checkpoints.syncNames();
+    await this.parts.checkpoints.syncNames();
     // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
     // power may fail before they have it.
     for (const incarnation of before) {
       const final = past.finalOf(incarnation);
-      if (final) await this.checkpoints.write(incarnation, final);
+      if (final) await this.parts.checkpoints.write(incarnation, final);
     }
     for (const incarnation of before) await this.closing.close(incarnation);
     const { history, republished, refused } = course;
@@ -171,9 +178,9 @@ export class Replay {
   /** Aborts what is left out before the first repair: that takes a baton, which may be the only proof against it. */
   private async prepare({ leftovers, notAborted }: Course): Promise<void> {
     await leftovers.remove();
-    await this.incarnation.enter();
+    await this.parts.incarnation.enter();
     for (let [operation] = notAborted; operation; [operation] = notAborted) {
-      await this.journals.abort(operation, "not committed before a power cut");
+      await this.parts.journals.abort(operation, "not committed before a power cut");
       notAborted.shift();
     }
   }
@@ -182,7 +189,7 @@ export class Replay {
   private async endClaims({ refused }: Course): Promise<void> {
     const isOver = async (operation: OperationId) => !(await this.boots.isCurrent(partsOf(operation).incarnation));
     try {
-      await this.batons.cold.claims?.endAll(isOver);
+      await this.parts.batons.cold.claims?.endAll(isOver);
     } catch (error) {
       if (error instanceof UnpublishedError && !refusalIn(error)) refused.push(...error.paths);
       else this.meet(error);
@@ -247,20 +254,20 @@ export class Replay {
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
     this.history ??= (
-      await Past.read(this.journals, this.checkpoints, this.batons, "unresolved", this.parallel)
+      await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel)
     ).history();
     const known = this.history.paths.get(path);
     if (known) return known;
     this.wholeHistory ??= (
-      await Past.read(this.journals, this.checkpoints, this.batons, "all", this.parallel)
+      await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "all", this.parallel)
     ).history();
     return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
   }
 
   /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
-    const baton = await this.batons.look(path);
-    const isPacked = baton && baton.last !== NO_OPERATION && this.journals.packed.mayHave(baton.last);
+    const baton = await this.parts.batons.look(path);
+    const isPacked = baton && baton.last !== NO_OPERATION && this.parts.journals.packed.mayHave(baton.last);
     return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }
 
@@ -268,7 +275,7 @@ export class Replay {
   private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
     return (
       this.course?.past.leftAt(path, operation) ??
-      (await this.heads.headAt(path, operation).catch(ignoreDamage))?.change
+      (await this.parts.heads.headAt(path, operation).catch(ignoreDamage))?.change
     );
   }
 
@@ -283,11 +290,11 @@ export class Replay {
       return await this.repairs.repair(path, known, () => this.leftAt(path, known.head));
     } catch (error) {
       if (REFUSALS.has(meaningOf(codeOf(error) ?? "")))
-        throw new UnpublishedError(blankRecord(known.head), [path], error, await remedyOf(this.volume, path, error));
+        throw new UnpublishedError(blankRecord(known.head), [path], error, await remedyOf(this.parts.volume, path, error));
       if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
       // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
-      const revision = (await this.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
-      this.journals.onDamage(new RevisionCorruptError({ path, revision, where: (error as Error).message }, error));
+      const revision = (await this.parts.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
+      this.parts.journals.onDamage(new RevisionCorruptError({ path, revision, where: (error as Error).message }, error));
       return await this.repairs.repair(path, known, async () => undefined);
     }
   }

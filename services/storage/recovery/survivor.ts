@@ -12,7 +12,7 @@ import { type Incarnation, identityOf } from "../protocol/incarnation.js";
 import { namesIn, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
-import { Waiting } from "../protocol/waiting.js";
+import type { Waiting } from "../protocol/waiting.js";
 import { Closing } from "./closing.js";
 import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
 
@@ -38,7 +38,6 @@ export class Survivor {
   /** When the volume answered the last look, by this process's monotonic clock; undefined if it did not. */
   private answeredMs: number | undefined;
   private readonly closing: Closing;
-  private readonly waiting: Waiting;
 
   constructor(
     private readonly volume: Volume,
@@ -48,6 +47,7 @@ export class Survivor {
     private readonly batons: Batons,
     private readonly tails: SurvivorTails,
     private readonly resolver: Resolver,
+    private readonly waiting: Waiting,
     private readonly own: Incarnation,
     private readonly deadMs: number,
     private readonly onError: (incarnation: IncarnationId, error: unknown) => void,
@@ -55,7 +55,6 @@ export class Survivor {
     private readonly onDeath: (incarnation: IncarnationId) => Promise<void>,
   ) {
     this.closing = new Closing(volume, batons);
-    this.waiting = new Waiting(volume, journals, batons);
   }
 
   /** Looks once at all other incarnations, and ends the dead ones. Returns those. */

@@ -90,7 +90,8 @@ test("a server that is frozen for longer than a lease term loses its vote, and g
   const [leases] = replicas.all as [Leases];
   const [frozen] = leases.quorum.servers as [LockServer];
   servers[0]?.signal("SIGSTOP");
-  for (let at = 0; !frozen.isLetGo; at++) (await leases.acquire(wish(`d/${at}`))).release();
+  const connection: { readonly status: string } = Reflect.get(frozen, "client");
+  for (let at = 0; connection.status === "ready"; at++) (await leases.acquire(wish(`d/${at}`))).release();
   servers[0]?.signal("SIGCONT");
   await until(() => frozen.isVoting);
   (await leases.acquire(wish("a"))).release();
