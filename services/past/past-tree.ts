@@ -8,7 +8,7 @@ import { changeOf } from "../model/record.js";
 import { isCaptured, isWhole } from "../model/snapshot.js";
 import { isLeftOut } from "../read/query/listing.js";
 import { RevisionLostError } from "../read/query/lost.js";
-import { recentPast } from "../read/query/recent-past.js";
+import { recentPast } from "./recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point, Then } from "../read/query/timeline.js";

@@ -2,7 +2,7 @@ import type { Logger } from "pino";
 import { CaptureJobs } from "../capture/capture-jobs.js";
 import { CAPTURES } from "../capture/job.js";
 import { ScheduleStore } from "../capture/schedule-store.js";
-import { Scheduler } from "../capture/scheduler.js";
+import { DueCaptures } from "../capture/due-captures.js";
 import { Status } from "../capture/status.js";
 import type { Config } from "../config/config.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";
@@ -16,7 +16,7 @@ const METHOD = "CaptureService/StartCapture";
 export interface Capturing {
   readonly jobs: CaptureJobs;
   readonly schedules: ScheduleStore;
-  readonly scheduler: Scheduler;
+  readonly dueCaptures: DueCaptures;
   readonly status: Status;
 }
 
@@ -38,10 +38,10 @@ export function buildCapturing(
     onEnded: (view) => {
       const { isScheduled = false } = view.job.request;
       countCapture(view.status.progress.state, isScheduled);
-      if (isScheduled) scheduler.ended(view);
+      if (isScheduled) dueCaptures.ended(view);
     },
   });
-  const scheduler = new Scheduler({
+  const dueCaptures = new DueCaptures({
     schedules,
     jobs,
     incidents,
@@ -61,5 +61,5 @@ export function buildCapturing(
       log.warn({ error: String(error) }, "a scheduled capture cannot start");
     },
   });
-  return { jobs, schedules, scheduler, status: new Status(engine) };
+  return { jobs, schedules, dueCaptures, status: new Status(engine) };
 }

@@ -61,7 +61,7 @@ export class Upkeep {
       "the takeover of restores": () => restores.look(),
       "the takeover of captures": () => capturing.jobs.look(),
       "the takeover of tree jobs": () => treeJobs.look(),
-      "the schedules of captures": () => capturing.scheduler.look(),
+      "the schedules of captures": () => capturing.dueCaptures.look(),
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),

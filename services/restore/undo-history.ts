@@ -11,7 +11,7 @@ import type { Cause } from "./request.js";
 export const UNDO_TO = "undo-to";
 
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
-export interface PastRevision extends Pick<RevisionInfo, "revision"> {
+export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
   readonly kind: RevisionInfo["kind"] | "REMOVED";
   readonly operation?: RevisionInfo["operation"];
   readonly held: Held;
@@ -28,7 +28,7 @@ export interface PastRevision extends Pick<RevisionInfo, "revision"> {
 }
 
 /** Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never goes past them. */
-const removed = (revision: number, fate = "is no longer kept"): PastRevision => ({
+const removed = (revision: number, fate = "is no longer kept"): UndoRevision => ({
   revision,
   kind: "REMOVED",
   held: { is: "unknown", why: `revision ${revision} ${fate}` },
@@ -58,7 +58,7 @@ function undoToOf(info: RevisionInfo): number | undefined {
   return isUndo && target < info.revision ? target : undefined;
 }
 
-function pastOf(info: RevisionInfo, cause: Cause): PastRevision {
+function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
   const { revision, kind, operation, record } = info;
   const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
   // A large transaction can put a file in the place of a directory.
@@ -81,37 +81,37 @@ function pastOf(info: RevisionInfo, cause: Cause): PastRevision {
 
 /** The revisions of one path, back to the one before the oldest that a cause can have made. */
 export class UndoHistory {
-  private constructor(private readonly revisions: ReadonlyMap<number, PastRevision>) {}
+  private constructor(private readonly revisions: ReadonlyMap<number, UndoRevision>) {}
 
   static async read(revisions: Revisions, path: FilePath, cause: Cause): Promise<UndoHistory> {
-    const found = new Map<number, PastRevision>();
+    const found = new Map<number, UndoRevision>();
     let expected = 0;
     let hasSelected = false;
     for await (const info of revisions.back(path, await revisions.head(path))) {
-      const past = info.kind === "LOST" ? removed(info.revision, "is lost") : pastOf(info, cause);
-      if (past.revision < expected) found.set(expected, removed(expected));
-      found.set(past.revision, past);
-      expected = past.revision - 1;
+      const each = info.kind === "LOST" ? removed(info.revision, "is lost") : revisionOf(info, cause);
+      if (each.revision < expected) found.set(expected, removed(expected));
+      found.set(each.revision, each);
+      expected = each.revision - 1;
       // The changes of one job or operation lie next to each other.
-      if (cause.by === "labels" ? isTooOld(info, cause) : hasSelected && !past.isSelected)
+      if (cause.by === "labels" ? isTooOld(info, cause) : hasSelected && !each.isSelected)
         return new UndoHistory(found);
-      hasSelected ||= past.isSelected;
+      hasSelected ||= each.isSelected;
     }
     if (expected > 0) found.set(expected, removed(expected));
     return new UndoHistory(found);
   }
 
-  get head(): PastRevision | undefined {
+  get head(): UndoRevision | undefined {
     return this.revisions.values().next().value;
   }
 
   /** What the path held right before a change. */
-  heldBefore({ revision }: PastRevision): Held {
+  heldBefore({ revision }: UndoRevision): Held {
     return this.revisions.get(revision - 1)?.held ?? NOTHING;
   }
 
   /** The moves that the cause has made, newest first, in effect or not. */
-  get moves(): PastRevision[] {
+  get moves(): UndoRevision[] {
     return [...this.revisions.values()].filter(({ kind, isSelected }) => kind === "MOVE" && isSelected);
   }
 
@@ -119,22 +119,22 @@ export class UndoHistory {
    * The changes that still count, newest first. An undo and what it took back cancel out. So an undo can be repeated,
    * and after the undo of one agent, the work of the agent before it can be taken back.
    */
-  *inEffect(): Generator<PastRevision> {
+  *inEffect(): Generator<UndoRevision> {
     let newest = Number.POSITIVE_INFINITY;
-    for (const past of this.revisions.values()) {
-      if (past.revision > newest) continue;
-      const target = this.undoneTo(past);
-      if (target === undefined) yield past;
+    for (const each of this.revisions.values()) {
+      if (each.revision > newest) continue;
+      const target = this.undoneTo(each);
+      if (target === undefined) yield each;
       else newest = target;
     }
   }
 
   /** The revision to which an undo went back. Undefined for a change that counts by itself. */
-  private undoneTo(past: PastRevision): number | undefined {
-    const { undoTo, isSelected } = past;
+  private undoneTo(each: UndoRevision): number | undefined {
+    const { undoTo, isSelected } = each;
     if (undoTo === undefined || !isSelected) return undoTo;
     // A selected undo of changes that are not selected is itself to be taken back.
     const undone = this.revisions.get(undoTo + 1);
-    return undone !== past && undone?.isSelected ? undoTo : undefined;
+    return undone !== each && undone?.isSelected ? undoTo : undefined;
   }
 }

@@ -17,7 +17,7 @@ import type { Job } from "./job.js";
 import { TreeLayout } from "./layout.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, type RestorePlan, type Step, stateOf } from "./step.js";
-import { type PastRevision, UndoHistory } from "./undo-history.js";
+import { type UndoRevision, UndoHistory } from "./undo-history.js";
 import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
 
 /** A move that stays can be in the way of another. After that many passes, a new name still waits for its old one. */
@@ -189,7 +189,7 @@ export class Undo {
   }
 
   /** The step to the state before `oldest`; undefined when the path has that state. */
-  private async stepBefore(path: FilePath, history: UndoHistory, oldest: PastRevision): Promise<Step | undefined> {
+  private async stepBefore(path: FilePath, history: UndoHistory, oldest: UndoRevision): Promise<Step | undefined> {
     const { head = oldest } = history;
     const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
@@ -247,7 +247,7 @@ function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): 
 }
 
 /** Whether no file has come, gone or changed since `head`. Directories come and go without revisions. */
-const isLeftBy = ({ held, revision }: PastRevision, live: FileInfo | undefined): boolean =>
+const isLeftBy = ({ held, revision }: UndoRevision, live: FileInfo | undefined): boolean =>
   hasContent(typeOf(held)) ? live?.revision === revision : !live || live.type === "directory";
 
 function removal(live: FileInfo, undoTo: number): Step {

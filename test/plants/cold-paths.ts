@@ -90,7 +90,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "a replay takes the head of a cold path for a witness",
-    file: "services/storage/recovery/past.js",
+    file: "services/storage/recovery/replay-log.js",
     text: "if (baton.isCold)",
     planted: "if (false)",
     suite: "cold races",

@@ -60,7 +60,7 @@ export const GROUP_PLANTS: readonly Plant[] = [
   },
   {
     name: "a replay reads the rest of a group behind a final checkpoint",
-    file: "services/storage/recovery/past.js",
+    file: "services/storage/recovery/replay-log.js",
     text: "!base || base.carrier === carrier",
     planted: "false",
     suite: "torn groups",

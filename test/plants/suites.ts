@@ -40,7 +40,7 @@ export const SUITES = {
   "queued changes": { file: "test/write/pipeline/groups.test.js", env: {}, only: "^I5:", isInProcess: true },
   "torn groups": { file: "test/storage/recovery/groups.slow.test.js", env: {}, only: "3 of 3", isInProcess: true },
   "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },
-  "recent past": { file: "test/read/query/recent-past.test.js", env: {}, isInProcess: true },
+  "recent past": { file: "test/past/recent-past.test.js", env: {}, isInProcess: true },
   checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {}, isInProcess: true },
   "cold races": { file: "test/history/cold/races.test.js", env: {}, isInProcess: true },
   retirement: { file: "test/history/cold/retirement.slow.test.js", env: {}, only: "^I[13]:", isInProcess: true },

@@ -18,7 +18,7 @@ import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
 import type { CommitHistory, PathHistory } from "./history.js";
 import { Leftovers } from "./leftovers.js";
-import { Past } from "./past.js";
+import { ReplayLog } from "./replay-log.js";
 import { Repairs } from "./repairs.js";
 import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
 import { inOrder, type Waves, waveOf } from "./waves.js";
@@ -40,7 +40,7 @@ interface Course {
   /** The incarnations from before the restart of the host. */
   readonly before: ReadonlySet<IncarnationId>;
   readonly leftovers: Leftovers;
-  readonly past: Past;
+  readonly log: ReplayLog;
   readonly history: CommitHistory;
   /** Operations that are left out and have no abort yet. */
   readonly notAborted: OperationId[];
@@ -123,27 +123,27 @@ export class Replay {
     const { course } = this;
     const replayed = await this.goOn(course, this.parallel).catch(ignoreRefused);
     if (replayed) return replayed;
-    await course.leftovers.trimJournals((incarnation) => course.past.endOf(incarnation)).catch(ignoreRefused);
+    await course.leftovers.trimJournals((incarnation) => course.log.endOf(incarnation)).catch(ignoreRefused);
     // One path after the other: what a repair replaces makes room for the next.
     return await this.goOn(course, 1);
   }
 
   private async begin(): Promise<Course> {
     const before = await this.boots.before();
-    const past = await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel);
-    this.history = past.history();
+    const log = await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel);
+    this.history = log.history();
     const { paths, leftOut } = this.history;
     const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
     // A checkpoint has made the files and batons of such an operation durable, so it goes on waiting.
     for await (const [operation, batons] of this.parts.waiting.all()) {
-      if (past.isUnresolved(operation)) continue;
+      if (log.isUnresolved(operation)) continue;
       kept.add(operation);
       // A record of a later epoch shows that the path was published, and that the cut has brought its baton back.
       for (const [path, { epoch }] of batons) if (epoch > (paths.get(path)?.epoch ?? 0)) open.delete(path);
     }
     return {
       before,
-      past,
+      log,
       history: this.history,
       leftovers: new Leftovers(this.parts.volume, this.parts.journals, before, kept),
       notAborted: [...leftOut],
@@ -155,7 +155,7 @@ export class Replay {
 
   /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
   private async goOn(course: Course, parallel: number): Promise<Replayed> {
-    const { before, past } = course;
+    const { before, log } = course;
     this.repairs.obstacle = undefined;
     // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
     await this.prepare(course).catch((error: unknown) => this.meet(error));
@@ -166,7 +166,7 @@ export class Replay {
     // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
     // power may fail before they have it.
     for (const incarnation of before) {
-      const final = past.finalOf(incarnation);
+      const final = log.finalOf(incarnation);
       if (final) await this.parts.checkpoints.write(incarnation, final);
     }
     for (const incarnation of before) await this.closing.close(incarnation);
@@ -198,11 +198,11 @@ export class Replay {
 
   /** Repairs all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
   private async repairAll(course: Course, parallel: number): Promise<void> {
-    const { past, history, open, refused } = course;
+    const { log, history, open, refused } = course;
     const waves: Waves = { gone: [], made: [], files: [], removed: [] };
     for (const path of open) {
       const { head } = history.paths.get(path) as PathHistory;
-      const wave = past.waveOf(path, head) ?? waveOf(await this.leftAt(path, head));
+      const wave = log.waveOf(path, head) ?? waveOf(await this.leftAt(path, head));
       waves[wave].push(path);
     }
     /** Operations with a file that cannot be brought back. */
@@ -228,7 +228,7 @@ export class Replay {
       open.delete(path);
     };
     const sizeOf = (path: FilePath): number =>
-      past.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
+      log.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
     for (const { gone, made, files, removed } of inOrder(waves)) {
       await eachOf(made.sort(), 1, repair);
       // The smallest first, so that a file for which there is no room keeps no smaller one from its repair.
@@ -254,12 +254,12 @@ export class Replay {
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
     this.history ??= (
-      await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel)
+      await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel)
     ).history();
     const known = this.history.paths.get(path);
     if (known) return known;
     this.wholeHistory ??= (
-      await Past.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "all", this.parallel)
+      await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "all", this.parallel)
     ).history();
     return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
   }
@@ -274,7 +274,7 @@ export class Replay {
   /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION, and for a lost record. */
   private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
     return (
-      this.course?.past.leftAt(path, operation) ??
+      this.course?.log.leftAt(path, operation) ??
       (await this.parts.heads.headAt(path, operation).catch(ignoreDamage))?.change
     );
   }

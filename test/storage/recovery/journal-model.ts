@@ -13,7 +13,7 @@ import { NOTHING_PACKED } from "../../../services/storage/journal/packed.js";
 import type { Checkpoint } from "../../../services/storage/journal/record.js";
 import type { Baton, Batons } from "../../../services/storage/protocol/batons.js";
 import type { CommitHistory, Recorded } from "../../../services/storage/recovery/history.js";
-import { Past, type ReadExtent } from "../../../services/storage/recovery/past.js";
+import { ReplayLog, type ReadExtent } from "../../../services/storage/recovery/replay-log.js";
 
 export const PATHS = ["p", "q", "r"] as FilePath[];
 export const INCARNATIONS = [
@@ -178,7 +178,7 @@ export class Remains {
     readonly batons: Map<PathHash, Baton>,
   ) {}
 
-  read(extent: ReadExtent): Promise<Past> {
+  read(extent: ReadExtent): Promise<ReplayLog> {
     const journals = {
       packed: NOTHING_PACKED,
       onDamage: (error: unknown) => this.damages.push(error),
@@ -197,7 +197,7 @@ export class Remains {
       read: async (incarnation: IncarnationId) => this.lives.find(({ id }) => id === incarnation)?.checkpoint,
     };
     const batons = { see: async (path: FilePath) => this.batons.get(pathHash(path)) };
-    return Past.read(
+    return ReplayLog.read(
       journals as unknown as Journals,
       checkpoints as unknown as Checkpoints,
       batons as unknown as Batons,

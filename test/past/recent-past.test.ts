@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { FilePath } from "../../../services/model/path.js";
-import { recentPast } from "../../../services/read/query/recent-past.js";
-import { type Then, Timeline } from "../../../services/read/query/timeline.js";
-import { policy, prune } from "../../history/kept.js";
-import { type Core, toWrite, World } from "../../support/core.js";
+import type { FilePath } from "../../services/model/path.js";
+import { recentPast } from "../../services/past/recent-past.js";
+import { type Then, Timeline } from "../../services/read/query/timeline.js";
+import { policy, prune } from "../history/kept.js";
+import { type Core, toWrite, World } from "../support/core.js";
 
 const PATHS = ["a", "b", "c", "d", "never"] as FilePath[];
 const SEED = 20_261_225;

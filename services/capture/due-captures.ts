@@ -14,7 +14,7 @@ const STALLED_MS = 15 * 60_000;
 /** The pauses between the entries of a job's log grow with its age, so an old job may be silent for this share of it. */
 const STALLED_SHARE = 0.05;
 
-export interface SchedulerDependencies {
+export interface DueCapturesDependencies {
   readonly schedules: ScheduleStore;
   readonly jobs: Pick<CaptureJobs, "active" | "startAs">;
   readonly incidents: Pick<Incidents, "open" | "close">;
@@ -40,13 +40,13 @@ interface Seen {
  * Intervals are measured by the monotonic clock, from the look at which a number first shows. The wall clock counts only
  * at the first look at a schedule. If it is wrong, one capture comes early, or at most one interval late.
  */
-export class Scheduler {
+export class DueCaptures {
   private readonly seen = new Map<string, Seen>();
   /** The schedules with an open incident of this replica: what is wrong, and as of which capture. */
   private readonly failing = new Map<string, { readonly problem: string; readonly run: number }>();
   private nextLookMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly dependencies: SchedulerDependencies) {}
+  constructor(private readonly dependencies: DueCapturesDependencies) {}
 
   async look(): Promise<void> {
     const { schedules, clocks } = this.dependencies;

@@ -71,7 +71,7 @@ function leftBy(change: PathChange): Left | undefined {
  * after the checkpoints. Of those before, it reads only the ones that may prove something about them: later operations
  * on the same paths, to which the batons lead.
  */
-export class Past {
+export class ReplayLog {
   private readonly readings = new Map<IncarnationId, Reading>();
   private readonly records = new Map<OperationId, Recorded>();
   /** By path, the changes that were read: those after the checkpoints, and older ones that prove something of them. */
@@ -92,15 +92,15 @@ export class Past {
     batons: Batons,
     extent: ReadExtent,
     parallel: number,
-  ): Promise<Past> {
+  ): Promise<ReplayLog> {
     // A replica that has finished its replay may compact meanwhile, and the reading would then have holes.
     for (;;) {
       const generation = await journals.packed.refresh();
-      const past = new Past(journals, batons);
-      const [read] = await Promise.allSettled([past.readAll(checkpoints, extent, parallel)]);
+      const log = new ReplayLog(journals, batons);
+      const [read] = await Promise.allSettled([log.readAll(checkpoints, extent, parallel)]);
       if ((await journals.packed.refresh()) !== generation) continue;
       if (read.status === "rejected") throw read.reason;
-      return past;
+      return log;
     }
   }
 

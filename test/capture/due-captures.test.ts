@@ -1,4 +1,4 @@
-/** Schedulers of several replicas on one real volume. The test moves their clocks, and says when a capture ends. */
+/** The due captures of several replicas on one real volume. The test moves their clocks, and says when a capture ends. */
 import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
@@ -7,7 +7,7 @@ import { CaptureJobs } from "../../services/capture/capture-jobs.js";
 import type { CaptureJobDependencies } from "../../services/capture/dependencies.js";
 import { CAPTURES } from "../../services/capture/job.js";
 import { nameOf, RUNS_KEPT, ScheduleStore } from "../../services/capture/schedule-store.js";
-import { Scheduler } from "../../services/capture/scheduler.js";
+import { DueCaptures } from "../../services/capture/due-captures.js";
 import { VolumeFullError } from "../../services/errors/index.js";
 import { JobStore } from "../../services/jobs/job-store.js";
 import { PosixVolume } from "../../services/volume/posix.js";
@@ -44,10 +44,10 @@ async function site(t: TestContext) {
       ...{ volume, jobs: store, limits, captures: { capture }, warn: () => undefined },
       scheduler: { start: (_name: string, work: () => unknown) => work() },
       incarnation: { id, enter: async () => undefined },
-      onEnded: (view) => scheduler.ended(view),
+      onEnded: (view) => dueCaptures.ended(view),
     } satisfies Partial<Record<keyof CaptureJobDependencies, unknown>> &
       Pick<CaptureJobDependencies, "onEnded"> as never);
-    const scheduler: Scheduler = new Scheduler({
+    const dueCaptures: DueCaptures = new DueCaptures({
       ...{ schedules, jobs, limits, onNotStarted: assert.ifError },
       incidents: {
         open: (key, { message }) => void (state.open.has(id + key) || state.open.set(id + key, message)),
@@ -56,10 +56,10 @@ async function site(t: TestContext) {
       clocks: { wallMs: () => Date.now() + clock.aheadMs, steadyMs: () => state.steadyMs },
       onStarted: () => void state.started++,
     });
-    return scheduler;
+    return dueCaptures;
   };
   /** Lets time pass. Then all replicas look at once, and the answer is how many captures began. */
-  const after = async (ms: number, ...replicas: Scheduler[]): Promise<number> => {
+  const after = async (ms: number, ...replicas: DueCaptures[]): Promise<number> => {
     const before = state.started;
     state.steadyMs += ms;
     await Promise.all(replicas.map((each) => each.look()));
