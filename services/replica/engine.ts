@@ -46,7 +46,7 @@ import type { ContentRules } from "../write/content-rules/content-rules.js";
 import { Backup } from "../write/pipeline/backup.js";
 import { Commit } from "../write/pipeline/commit.js";
 import { Contents } from "../write/pipeline/contents.js";
-import { Drafts } from "../write/pipeline/drafts.js";
+import { Prefills } from "../write/pipeline/prefills.js";
 import { Execute } from "../write/pipeline/execute.js";
 import { withReserve } from "../write/pipeline/freeing.js";
 import { Grouping } from "../write/pipeline/grouping.js";
@@ -189,9 +189,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     (path) => index.headOf(path),
   );
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
-  const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
+  const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config));
-  const prepare = new Prepare(drafts, clientLocks);
+  const prepare = new Prepare(prefills, clientLocks);
   const backup = new Backup(volume, journals, heads, store, index.coverage, config);
   const execute = new Execute(volume, store, config, contents);
   const verify = new Verify(volume, contents);

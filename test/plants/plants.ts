@@ -130,11 +130,11 @@ export const PLANTS: readonly Plant[] = [
     ...BY_INTERLEAVINGS,
   },
   {
-    name: "a wrong draft is written over without being removed",
-    file: "services/write/pipeline/drafted.js",
+    name: "a wrong prefill is written over without being removed",
+    file: "services/write/pipeline/prefilled.js",
     text: "await this.handle.truncate(0);",
     planted: "",
-    suite: "drafts",
+    suite: "prefills",
     says: /failed by a fault of its own. Nothing was changed/,
   },
   {

@@ -34,7 +34,7 @@ export const SUITES = {
     only: "holds up no barrier|has published|after a checkpoint",
     isInProcess: true,
   },
-  drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft", isInProcess: true },
+  prefills: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong prefill", isInProcess: true },
   "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {}, isInProcess: true },
   groups: { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },
   "queued changes": { file: "test/write/pipeline/groups.test.js", env: {}, only: "^I5:", isInProcess: true },

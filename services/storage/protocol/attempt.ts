@@ -17,7 +17,7 @@ import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
 import { laneCounts } from "./lane/counts.js";
-import { type CommitTarget, type Draft, LANE_PATHS_MAX } from "./lane/jobs.js";
+import { type CommitTarget, type Prefill, LANE_PATHS_MAX } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";
@@ -110,9 +110,9 @@ export class Attempt implements AsyncDisposable {
 
   /**
    * Creates the staged name and takes the batons. The lane does as much of that as it can; if it gets all batons, it also
-   * looks at the live paths and writes `drafts` into the staged files. The caller disposes of the looks' live names.
+   * looks at the live paths and writes `prefills` into the staged files. The caller disposes of the looks' live names.
    */
-  async enter(signal: Abortable, drafts: readonly (Draft | undefined)[] = [], indexed: Hints = () => undefined) {
+  async enter(signal: Abortable, prefills: readonly (Prefill | undefined)[] = [], indexed: Hints = () => undefined) {
     const { paths } = this;
     const pass = this.shared.batons.gate.enter(signal);
     this.pass = pass instanceof Promise ? await pass : pass;
@@ -120,7 +120,7 @@ export class Attempt implements AsyncDisposable {
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
     // The lane makes one call after the other, and a network volume answers several at once in the time of one.
     const pathsMax = this.volume.kind === "local" ? LANE_PATHS_MAX : 1;
-    const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, drafts, hintOf) : undefined;
+    const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, prefills, hintOf) : undefined;
     if (!entered) await this.stage();
     const missing = paths.filter((path) => !this.owned.has(path));
     if (missing.length > 0) await this.owned.takeAll(missing, signal, hintOf);
@@ -128,13 +128,13 @@ export class Attempt implements AsyncDisposable {
     return { files, looks: entered?.looks ?? [], isStillStaged: entered?.isStillStaged === true };
   }
 
-  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[], hintOf: Hints) {
+  private async enterLane(paths: readonly FilePath[], prefills: readonly (Prefill | undefined)[], hintOf: Hints) {
     const known = await this.shared.batons.forLane(paths, hintOf);
     this.reached = "staged";
     const entered = await laneOf(this.volume).enter({
       operation: this.operation,
       directory: this.asDirectory ? this.stagedAt : undefined,
-      parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", drafts[at]]),
+      parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", prefills[at]]),
       batons: known,
     });
     const { files, batons, error } = entered;

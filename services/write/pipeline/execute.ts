@@ -9,7 +9,7 @@ import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
 import { Digests } from "./digests.js";
-import type { Drafted } from "./drafted.js";
+import type { Prefilled } from "./prefilled.js";
 import { pour, readLive } from "./filling.js";
 import { type Filling, type Given, give, replacedFile } from "./given.js";
 import { type Group, intentOf } from "./group.js";
@@ -43,7 +43,7 @@ interface Written {
 /** A source that has turned out to be a symbolic link. */
 type FoundLink = { readonly target: Uint8Array; readonly owner: Content["owner"] | undefined };
 
-/** Fills the staged files, unless their drafts are right already. Never touches a live one. */
+/** Fills the staged files, unless their prefills are right already. Never touches a live one. */
 export class Execute {
   private readonly rights: FilePermissions;
   private readonly lending: Lending;
@@ -126,12 +126,12 @@ export class Execute {
     timeMs: number,
   ): Promise<StagedFile> {
     const { intent } = base;
-    const draft = file as Drafted;
-    const { handle } = draft;
+    const prefill = file as Prefilled;
+    const { handle } = prefill;
     const live = bases.length > 1 ? undefined : (base.live ?? (await this.makeParents(base, locked)));
     const inlineBytesMax =
       source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
-    const found = await this.write(draft, source, base, bases, inlineBytesMax);
+    const found = await this.write(prefill, source, base, bases, inlineBytesMax);
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
     if ("target" in found) {
       if (!this.store.isFormat3) throw new LinkMetError(intent.path, "format 3");
@@ -161,7 +161,7 @@ export class Execute {
     const rights = await this.rights.attributesOf(intent, attributes, modeWanted, look?.inheritsNothing);
     const { mode, acl, xattrs } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
-    const filled = held && (await draft.fill(held, wanted));
+    const filled = held && (await prefill.fill(held, wanted));
     // The store copies the staged file by its name, so a mode that shuts out its owner has to wait for that.
     const isShut = !written.body && !(mode & OWNER_READS);
     if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
@@ -208,7 +208,7 @@ export class Execute {
   }
 
   private async write(
-    draft: Drafted,
+    prefill: Prefilled,
     source: Source,
     base: PathBase,
     bases: readonly PathBase[],
@@ -219,7 +219,7 @@ export class Execute {
     if (source.from === "link") return { target: source.target, owner: base.content?.link && base.content.owner };
     if (source.from === "upload") {
       const { sha256, sizeBytes } = source;
-      const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(draft.handle, sizeBytes) } : undefined;
+      const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(prefill.handle, sizeBytes) } : undefined;
       return { sha256, sizeBytes, body, attributes: replacedFile(base), held: undefined };
     }
     if (source.from === "bytes" && source.bytes.length <= Math.min(inlineBytesMax, this.limits.uploadBytesMax)) {
@@ -230,15 +230,15 @@ export class Execute {
     const stored = source.from === "revision" ? await source.find() : undefined;
     if (stored?.link) return { target: stored.link, owner: stored.owner };
     const held =
-      stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && draft.holding(stored);
+      stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && prefill.holding(stored);
     // The stage `verify` applies the content rules.
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await give(source, base, bases, this.store);
     if (given.attributes?.link) return { target: given.attributes.link, owner: given.attributes.owner };
-    const written = await this.pour(given, draft, inlineBytesMax, base.intent).then(
+    const written = await this.pour(given, prefill, inlineBytesMax, base.intent).then(
       (poured): Written => ({ ...poured, from: given }),
-      (error: unknown) => this.pourLive(error, draft, source, base, bases, inlineBytesMax),
+      (error: unknown) => this.pourLive(error, prefill, source, base, bases, inlineBytesMax),
     );
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
@@ -251,7 +251,7 @@ export class Execute {
    */
   private async pourLive(
     error: unknown,
-    draft: Drafted,
+    prefill: Prefilled,
     source: Filling,
     base: PathBase,
     bases: readonly PathBase[],
@@ -261,9 +261,9 @@ export class Execute {
     if (!(error instanceof RevisionCorruptError && replaced)) throw error;
     const read = (content: Content) =>
       digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
-    await draft.restart();
+    await prefill.restart();
     const given = { ...(await give(source, base, bases, { read })), known: undefined };
-    return await this.pour(given, draft, inlineBytesMax, base.intent).catch((again: unknown) => {
+    return await this.pour(given, prefill, inlineBytesMax, base.intent).catch((again: unknown) => {
       throw again instanceof RevisionCorruptError ? error : again;
     });
   }
@@ -271,13 +271,13 @@ export class Execute {
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
   private async pour(
     { chunks, ends, known, attributes }: Given,
-    draft: Drafted,
+    prefill: Prefilled,
     inlineBytesMax: number,
     intent: Intent,
   ) {
     const rules = this.contents?.rulesOf(intent);
     const digest = new Digests(ends);
-    const { sizeBytes, held } = await pour(chunks, draft.handle, {
+    const { sizeBytes, held } = await pour(chunks, prefill.handle, {
       heldBytesMax: inlineBytesMax,
       uploadBytesMax: this.limits.uploadBytesMax,
       field: "data",
@@ -285,7 +285,7 @@ export class Execute {
         rules?.checkSize(known?.content.sizeBytes ?? endBytes);
         if (!known) digest.update(chunk);
       },
-      onLarge: () => draft.discard(),
+      onLarge: () => prefill.discard(),
     }).catch((error: unknown) => {
       if (!(error instanceof ContentCorruptError)) throw error;
       const { path: of = intent.path, revision = 0 } = known ?? {};

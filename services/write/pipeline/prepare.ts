@@ -2,17 +2,17 @@ import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
-import { type Look, takesDraft } from "../../storage/protocol/lane/jobs.js";
+import { type Look, takesPrefill } from "../../storage/protocol/lane/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import { Drafted } from "./drafted.js";
-import type { Drafts } from "./drafts.js";
+import { Prefilled } from "./prefilled.js";
+import type { Prefills } from "./prefills.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 
 /** What `prepare` left for one intent. */
 export interface PreparedPath {
-  /** The staged file, which may hold a draft; undefined where no file is made. */
-  readonly file: Drafted | undefined;
+  /** The staged file, which may hold a prefill; undefined where no file is made. */
+  readonly file: Prefilled | undefined;
   /** The live path as it was once all batons were taken; undefined where the lane did not get that far. */
   readonly look: Omit<Look, "filled"> | undefined;
 }
@@ -27,12 +27,12 @@ export interface Prepared {
 
 /**
  * The step between `lock` and `backup`: creates the staged name and takes the batons. For a small change the same trip
- * to the volume also looks at the live file, writes a draft of the new one and reads it back. The later stages decide
- * from those results, and go to the volume again only where a result is missing or the draft was wrong.
+ * to the volume also looks at the live file, writes a prefill of the new one and reads it back. The later stages decide
+ * from those results, and go to the volume again only where a result is missing or the prefill was wrong.
  */
 export class Prepare {
   constructor(
-    private readonly drafts: Drafts,
+    private readonly prefills: Prefills,
     private readonly clientLocks: ClientLocks,
   ) {}
 
@@ -40,7 +40,7 @@ export class Prepare {
     // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
     if (locked.isRepeated) return { paths: [], areLooksProven: false };
     const { underLock, intents, checks } = operation;
-    const drafts = await this.drafts.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
+    const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
     // The stage `backup` reports a failure of the index.
     const indexed = (path: FilePath) =>
       locked.known.then(
@@ -48,7 +48,7 @@ export class Prepare {
         () => undefined,
       );
     const { files, looks, isStillStaged } = await locked.attempt
-      .enter(locked, drafts, indexed)
+      .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
         // The operation that cannot be finished may be the first run of this request (I5).
         const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
@@ -62,8 +62,8 @@ export class Prepare {
       await this.clientLocks.assertInForce(underLock, intents[0]?.path ?? checks[0]?.path ?? "");
     const paths = intents.map((_, part): PreparedPath => {
       const [handle, look] = [files[part], looks[part]];
-      const draft = look && takesDraft(look) ? drafts[part] : undefined;
-      return { file: handle && new Drafted(handle, draft, look?.filled), look };
+      const prefill = look && takesPrefill(look) ? prefills[part] : undefined;
+      return { file: handle && new Prefilled(handle, prefill, look?.filled), look };
     });
     return { paths, areLooksProven: isStillStaged };
   }

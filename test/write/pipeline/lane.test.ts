@@ -46,7 +46,7 @@ test("overwrites, creates, appends, deletes and small transactions are finished 
   assert.deepEqual(openBelow(tree), []);
 });
 
-test("more drafts at once than the thread has slots all reach their own files", async (t) => {
+test("more prefills at once than the thread has slots all reach their own files", async (t) => {
   const world = await World.start(t);
   const core = await world.core({ isUnwrapped: true });
   const names = Array.from({ length: 20 }, (_, one) => Array.from({ length: 16 }, (_, other) => `${one}-${other}`));
@@ -59,19 +59,19 @@ test("an overwrite of a cold path, or of a file without history, is written once
   const core = await world.core({ isUnwrapped: true });
   await core.changeAll([{ ...toWrite("cold", "old"), mode: 0o640 }]);
   await retire(core);
-  // The first change after a swap has to make the manifest durable, and so gets no draft.
+  // The first change after a swap has to make the manifest durable, and so gets no prefill.
   await core.write("other", "new");
   await writeFile(path.join(world.root, "found"), "old");
   await chmod(path.join(world.root, "found"), 0o644);
   for (const name of ["cold", "found"]) {
-    const before = laneCounts.wrongDrafts;
+    const before = laneCounts.wrongPrefills;
     await core.write(name, "new");
-    assert.equal(laneCounts.wrongDrafts, before, name);
+    assert.equal(laneCounts.wrongPrefills, before, name);
   }
   assert.equal(statSync(path.join(world.root, "cold")).mode & 0o777, 0o640);
 });
 
-test("I2: nothing of a wrong draft is published", async (t) => {
+test("I2: nothing of a wrong prefill is published", async (t) => {
   const world = await World.start(t);
   const [core, rival] = [await world.core({ isUnwrapped: true }), await world.core({ isUnwrapped: true })];
   const file = path.join(world.root, "f");
@@ -79,7 +79,7 @@ test("I2: nothing of a wrong draft is published", async (t) => {
   const others: [change: () => Promise<unknown>, content: string, mode: number][] = [
     [() => rival.write("f", "short"), "short", 0o640],
     [() => rival.write("f", "y".repeat(9_000)), "y".repeat(9_000), 0o640],
-    // Blocks of zeros are not written, so the draft would show through.
+    // Blocks of zeros are not written, so the prefill would show through.
     [() => writeFile(file, sparse), sparse, 0o640],
     [() => chmod(file, 0o604), "x".repeat(9_000), 0o604],
     [() => rm(file), "", 0o644],
@@ -88,7 +88,7 @@ test("I2: nothing of a wrong draft is published", async (t) => {
     await core.changeAll([{ ...toWrite("f", "x".repeat(9_000)), mode: 0o640 }]);
     await change();
     await core.changeAll([toAppend("f", "+")]);
-    assert.ok(readFileSync(file, "utf8") === `${content}+`, "the file holds a part of the draft");
+    assert.ok(readFileSync(file, "utf8") === `${content}+`, "the file holds a part of the prefill");
     assert.equal(statSync(file).mode & 0o777, mode);
   }
   assert.equal((await refusal(core.write("f", "refused", "", { ifRevision: 1 }))).outcome, "NOT_COMMITTED");

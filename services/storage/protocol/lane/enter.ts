@@ -5,12 +5,12 @@ import { Format2Batons } from "../../../old-formats/format-2-batons.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";
 import { BatonFiles, type Warming } from "../baton-files.js";
-import { type Entered, type EnterJob, type Look, takesDraft, type Unseen } from "./jobs.js";
+import { type Entered, type EnterJob, type Look, takesPrefill, type Unseen } from "./jobs.js";
 
 /** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
 export const LIKELY_MODE = 0o644;
 
-/** Stages, takes the batons, looks at the live paths and writes the drafts. It ends at a baton whose owner is at work. */
+/** Stages, takes the batons, looks at the live paths and writes the prefills. It ends at a baton whose owner is at work. */
 export async function enter<File extends DiskFile, Live extends DiskLive>(
   disk: Disk<File, Live>,
   job: EnterJob,
@@ -44,7 +44,7 @@ async function lookAndFill(
   // On a network volume a look may come from a cache, so the stage `backup` needs the name to look again.
   const holdsNames = directory === undefined || disk.kind === "network";
   try {
-    for (const [, path, , draft] of parts) {
+    for (const [, path, , prefill] of parts) {
       const file = files[looks.length];
       const { live, stat } = holdsNames ? await disk.find(path) : { live: undefined, stat: await disk.peek(path) };
       const look: Look<DiskLive> = { live, stat, isChangeable: false, inheritsNothing: false, filled: undefined };
@@ -53,10 +53,10 @@ async function lookAndFill(
         await disk.dryRun(path, file ? "in" : "out");
         look.isChangeable = true;
       }
-      if (!draft || !file) continue;
+      if (!prefill || !file) continue;
       const parent = stat ? undefined : await disk.rights(parentOf(path) as FilePath);
       look.inheritsNothing = parent !== undefined && !parent.setgid && !hasEntries(parent.defaultAcl);
-      if (takesDraft(look)) look.filled = await file.fill(draft.bytes, draft);
+      if (takesPrefill(look)) look.filled = await file.fill(prefill.bytes, prefill);
     }
     if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
   } catch {

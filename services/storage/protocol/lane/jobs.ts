@@ -13,7 +13,7 @@ export const LANE_PATHS_MAX = 16;
 export const LANE_BYTES_MAX = SLOT_BYTES;
 
 /** What a staged file will most likely hold. */
-export interface Draft extends DiskAttributes {
+export interface Prefill extends DiskAttributes {
   readonly bytes: Uint8Array;
 }
 
@@ -23,11 +23,11 @@ export interface Unseen extends Place {
 }
 
 /** All that an operation does to the volume before its record is journaled. Names are below `.safefile/`. */
-export interface EnterJob<Content = Draft> {
+export interface EnterJob<Content = Prefill> {
   readonly operation: OperationId;
   /** The staged name, if that is a directory with the names of the parts in it. */
   readonly directory: string | undefined;
-  readonly parts: readonly (readonly [name: string, path: FilePath, isFile: boolean, draft: Content | undefined])[];
+  readonly parts: readonly (readonly [name: string, path: FilePath, isFile: boolean, prefill: Content | undefined])[];
   /** Sorted by path: each baton as it was last seen with a committed owner, or only where it lies. */
   readonly batons: readonly (Baton | Unseen)[];
 }
@@ -41,12 +41,12 @@ export interface Look<Live = LiveName> {
   isChangeable: boolean;
   /** True if nothing is there, and a new file would inherit neither a group nor an ACL. */
   inheritsNothing: boolean;
-  /** The staged file as it read back, if its draft was written whole. */
+  /** The staged file as it read back, if its prefill was written whole. */
   filled: Inspected | undefined;
 }
 
-/** Whether the lane begins to write a draft after this look. */
-export const takesDraft = ({ stat, inheritsNothing }: Omit<Look, "live">): boolean =>
+/** Whether the lane begins to write a prefill after this look. */
+export const takesPrefill = ({ stat, inheritsNothing }: Omit<Look, "live">): boolean =>
   stat !== undefined || inheritsNothing;
 
 /** How far the job `enter` came. The lists follow those of the job, and may end early. */

@@ -5,11 +5,11 @@ import { releaseSync } from "../../../volume/sync-calls.js";
 import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
-import type { Draft, EnterJob, Publication } from "./jobs.js";
+import type { Prefill, EnterJob, Publication } from "./jobs.js";
 import { publish } from "./publish.js";
-import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+import type { SentPrefill, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
 
-const draftOf = ([place, sizeBytes, mode, mtimeNs, uid, gid]: SentDraft): Draft => ({
+const prefillOf = ([place, sizeBytes, mode, mtimeNs, uid, gid]: SentPrefill): Prefill => ({
   bytes: typeof place === "number" ? new Uint8Array(workerData as SharedArrayBuffer, place, sizeBytes) : place,
   mode,
   mtimeNs,
@@ -24,9 +24,9 @@ function sentError(error: unknown): SentError | undefined {
 }
 
 export const JOBS = {
-  async enter(root: number, control: number, job: EnterJob<SentDraft>): Promise<SentEntered> {
+  async enter(root: number, control: number, job: EnterJob<SentPrefill>): Promise<SentEntered> {
     const parts = job.parts.map(
-      ([name, path, isFile, draft]) => [name, path, isFile, draft && draftOf(draft)] as const,
+      ([name, path, isFile, prefill]) => [name, path, isFile, prefill && prefillOf(prefill)] as const,
     );
     using disk = new SyncDisk(root, control);
     const { files, batons, looks, isStillStaged = false, error } = await enter(disk, { ...job, parts });

@@ -5,10 +5,10 @@ import { unpackInspected, unpackStat } from "../../../volume/stat.js";
 import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
 import type { Place } from "../baton.js";
 import { laneCounts } from "./counts.js";
-import type { Draft, Entered, EnterJob, Lane, Publication, Published } from "./jobs.js";
-import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+import type { Prefill, Entered, EnterJob, Lane, Publication, Published } from "./jobs.js";
+import type { SentPrefill, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
 
-const sentDraft = ({ bytes, mode, mtimeNs, owner }: Draft): SentDraft => [
+const sentPrefill = ({ bytes, mode, mtimeNs, owner }: Prefill): SentPrefill => [
   slots.put(bytes),
   bytes.length,
   mode,
@@ -26,16 +26,16 @@ export class ThreadLane implements Lane {
 
   async enter(job: EnterJob): Promise<Entered> {
     const parts = job.parts.map(
-      ([name, path, isFile, draft]) => [name, path, isFile, draft && sentDraft(draft)] as const,
+      ([name, path, isFile, prefill]) => [name, path, isFile, prefill && sentPrefill(prefill)] as const,
     );
-    const sent: EnterJob<SentDraft> = { ...job, parts };
+    const sent: EnterJob<SentPrefill> = { ...job, parts };
     const [files, batons, looks, isStillStaged, error] = await sendJob<SentEntered>(
       "enter",
       this.volume,
       sent,
       job.batons.length,
     );
-    for (const [, , , draft] of parts) if (draft) slots.release(draft[0]);
+    for (const [, , , prefill] of parts) if (prefill) slots.release(prefill[0]);
     return {
       files: files.map((fd) =>
         fd === undefined ? undefined : new PosixHandle(thread, fd, this.volume.onDurabilityError, false),

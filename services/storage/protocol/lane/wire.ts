@@ -3,7 +3,7 @@ import type { OperationId } from "../../../model/operation.js";
 import type { PackedInspected, PackedStat } from "../../../volume/stat.js";
 import type { Published } from "./jobs.js";
 
-export type SentDraft = readonly [
+export type SentPrefill = readonly [
   place: number | Uint8Array,
   sizeBytes: number,
   mode: number,

@@ -5,7 +5,7 @@ import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
-import { type Draft, LANE_BYTES_MAX, LANE_PATHS_MAX } from "../../storage/protocol/lane/jobs.js";
+import { type Prefill, LANE_BYTES_MAX, LANE_PATHS_MAX } from "../../storage/protocol/lane/jobs.js";
 import type { Attributes, Volume } from "../../volume/volume.js";
 
 const NOTHING = new Uint8Array();
@@ -23,9 +23,9 @@ const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
 /**
  * Guesses the new files of an operation from what this replica last saw of their paths, or from the head tables, so that
  * `prepare` can write them in the trip that takes the batons. Nothing relies on a guess: the stage `execute` replaces a
- * wrong draft.
+ * wrong prefill.
  */
-export class Drafts {
+export class Prefills {
   constructor(
     private readonly volume: Pick<Volume, "kind">,
     private readonly batons: Batons,
@@ -33,23 +33,23 @@ export class Drafts {
     private readonly inlineBytesMax: number,
   ) {}
 
-  async of(intents: readonly Intent[], timeMs: number): Promise<(Draft | undefined)[]> {
+  async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
     // On a network volume each call is a trip anyway.
     if (this.volume.kind === "network" || intents.length > LANE_PATHS_MAX) return [];
-    const drafts: (Draft | undefined)[] = [];
+    const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;
     try {
-      for (const intent of intents) drafts.push(await this.draft(intent, nowNs));
+      for (const intent of intents) prefills.push(await this.prefill(intent, nowNs));
     } catch {
       // The stage that needs the record meets the same error, and reports it.
     }
-    return drafts;
+    return prefills;
   }
 
-  private async draft(
+  private async prefill(
     { path, source, mode, owner, mtimeNs, xattrs }: Intent,
     nowNs: bigint,
-  ): Promise<Draft | undefined> {
+  ): Promise<Prefill | undefined> {
     if (xattrs || mtimeNs === "keep") return undefined;
     const bytesMax = Math.min(LANE_BYTES_MAX, this.inlineBytesMax);
     let like: Content | undefined;
