@@ -29,7 +29,7 @@ export interface Retained {
   /** Runs of consecutive revisions, by path and oldest first. */
   readonly removed: readonly RemovedRun[];
   /** There were more runs than `removed` lists. */
-  readonly isCut: boolean;
+  readonly isTruncated: boolean;
 }
 
 /** The steps of a prune. `pack` packs all that is resolved. */
@@ -81,7 +81,7 @@ async function findLapsed(dependencies: HistoryDependencies, plan: RetentionPlan
 
 export function retained(revisionsSeen: number, removals: Removals, bytesFreed: number): Retained {
   const { revisions: revisionsRemoved, sizeBytes: bytesRemoved, paths: pathsForgotten } = removals;
-  const { runs: removed, isCut } = removals.list();
+  const { runs: removed, isTruncated } = removals.list();
   const counts = { revisionsSeen, revisionsRemoved, pathsForgotten, bytesRemoved };
-  return { ...counts, bytesFreed: Math.max(0, bytesFreed), removed, isCut };
+  return { ...counts, bytesFreed: Math.max(0, bytesFreed), removed, isTruncated };
 }

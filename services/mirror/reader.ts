@@ -131,8 +131,8 @@ export class MirrorReader {
     for (const segment of await mirroredSegments(this.store, signal)) {
       const { place, pieces } = segment;
       const { bytes, problem } = await this.segment(segment, signal);
-      const isCut = pieces.some(({ to }) => to > bytes.length);
-      if (isCut) onSkipped?.(place, problem?.message ?? `the piece from byte ${bytes.length} is missing in the mirror`);
+      const isTruncated = pieces.some(({ to }) => to > bytes.length);
+      if (isTruncated) onSkipped?.(place, problem?.message ?? `the piece from byte ${bytes.length} is missing in the mirror`);
       if (bytes.length > 0) yield { place, bytes };
     }
   }

@@ -6,7 +6,7 @@ import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { AuditShipper } from "./audit-shipper.js";
-import { type Cut, Cuts } from "./cuts.js";
+import { type Shipment, Shipments } from "./shipments.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
 import { isBroken, objectsOf, readOwn } from "./files.js";
 import { Lineage, type Newest } from "./lineage.js";
@@ -36,7 +36,7 @@ export class MirrorIncompleteError extends Error {
   }
 }
 
-/** Compaction has replaced a file of the cut before it was sent. */
+/** Compaction has replaced a file of the shipment before it was sent. */
 class SweptError extends Error {}
 
 /**
@@ -50,7 +50,7 @@ export class Shipper {
   newest: Newest | undefined;
   readonly lineage: Lineage;
   readonly audit: AuditShipper;
-  private readonly cuts: Cuts;
+  private readonly shipments: Shipments;
   private inventory: Inventory | undefined;
   /** The keys of files that the volume has lost. They are read again only after `forget`. */
   private readonly lost = new Set<string>();
@@ -62,7 +62,7 @@ export class Shipper {
     /** Called when the mirror turns out to have no state at all. */
     private readonly onEmpty: () => void,
   ) {
-    this.cuts = new Cuts(dependencies);
+    this.shipments = new Shipments(dependencies);
     this.lineage = new Lineage(dependencies);
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));
   }
@@ -80,15 +80,15 @@ export class Shipper {
    * only if it `mustLook`. Throws MirrorStoreError, MirrorRefusedError and MirrorIncompleteError.
    */
   async ship(signal: AbortSignal, mustLook: boolean): Promise<number> {
-    let cut = await this.cuts.present();
-    if (mustLook || !cut || !this.isShipped(cut) || (await this.audit.isDue())) {
+    let shipment = await this.shipments.present();
+    if (mustLook || !shipment || !this.isShipped(shipment) || (await this.audit.isDue())) {
       await this.look(signal);
-      cut = await this.shipState(signal);
+      shipment = await this.shipState(signal);
       await this.audit.ship(signal);
     }
     const lost = this.newest?.state?.lost ?? [];
     if (lost.length > 0) throw new MirrorIncompleteError(lost);
-    return cut.timeMs;
+    return shipment.timeMs;
   }
 
   /** Sends a file of the volume, after a check of each byte. Throws what `isBroken` tells. */
@@ -109,9 +109,9 @@ export class Shipper {
     );
   }
 
-  private isShipped(cut: Cut): boolean {
+  private isShipped(shipment: Shipment): boolean {
     const state = this.newest?.state;
-    return state !== undefined && this.inventory !== undefined && essenceOf(state) === essenceOf(cut);
+    return state !== undefined && this.inventory !== undefined && essenceOf(state) === essenceOf(shipment);
   }
 
   /** True if the mirror is as this replica has left it. */
@@ -126,11 +126,11 @@ export class Shipper {
     return false;
   }
 
-  private async shipState(signal: AbortSignal): Promise<Cut> {
+  private async shipState(signal: AbortSignal): Promise<Shipment> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const cut = (await this.cuts.present()) ?? (await this.cuts.take(signal));
+      const shipment = (await this.shipments.present()) ?? (await this.shipments.take(signal));
       try {
-        if (await this.shipCut(cut, signal)) return cut;
+        if (await this.shipOnce(shipment, signal)) return shipment;
       } catch (error) {
         if (!(error instanceof SweptError)) throw error;
       }
@@ -139,25 +139,25 @@ export class Shipper {
   }
 
   /** False if the mirror has changed meanwhile. */
-  private async shipCut(cut: Cut, signal: AbortSignal): Promise<boolean> {
+  private async shipOnce(shipment: Shipment, signal: AbortSignal): Promise<boolean> {
     const { volume, archive, store, sealer } = this.dependencies;
-    const { objects, unread } = await this.objectsIn(cut.manifest);
-    const files = filesOf({ ...cut, objects });
+    const { objects, unread } = await this.objectsIn(shipment.manifest);
+    const files = filesOf({ ...shipment, objects });
     await this.sendAll(files, signal);
     const lost = files.flatMap(({ key }) => (this.lost.has(key) || unread.has(key) ? key : []));
-    if (this.isShipped(cut) && lost.join() === this.newest?.state?.lost.join()) return true;
+    if (this.isShipped(shipment) && lost.join() === this.newest?.state?.lost.join()) return true;
     // The transfer may have been long, or this replica frozen.
     if (!(await this.look(signal))) return false;
-    if ((this.newest?.name.epoch ?? 0) > numberOf(cut.manifestName)) return false;
-    // A power cut must not take back a manifest that the mirror has.
+    if ((this.newest?.name.epoch ?? 0) > numberOf(shipment.manifestName)) return false;
+    // A power shipment must not take back a manifest that the mirror has.
     await archive.manifests.durable();
     // Of two states of one manifest, the later has to sort last.
     const timeMs = Math.max(
-      cut.timeMs,
-      this.newest?.name.manifestName === cut.manifestName ? this.newest.name.timeMs + 1 : 0,
+      shipment.timeMs,
+      this.newest?.name.manifestName === shipment.manifestName ? this.newest.name.timeMs + 1 : 0,
     );
-    const name = nameState({ ...cut, timeMs, isPartial: lost.length > 0 });
-    const state: State = { ...cut, ...name, format: await openFormat(volume), objects, lost };
+    const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
+    const state: State = { ...shipment, ...name, format: await openFormat(volume), objects, lost };
     await this.lineage.offer(name.manifestName);
     const bytes = encodeState(state);
     await store.put(name.key, sealed(sealer, name.key, [bytes]), signal);
@@ -187,7 +187,7 @@ export class Shipper {
         this.pendingBytes += sentBytes;
         if (!isBroken(error)) throw error;
         this.pendingBytes -= file.sizeBytes;
-        // The others still go: most of them are in the next cut, too.
+        // The others still go: most of them are in the next shipment, too.
         if (await this.counts(file.key)) await this.giveUp(file, signal);
         else isSwept = true;
       }

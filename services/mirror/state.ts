@@ -23,7 +23,7 @@ export interface StateName {
   /** The state has all that was acknowledged before this time. */
   readonly timeMs: number;
   /** It has nothing that began after this time. */
-  readonly cutMs: number;
+  readonly endMs: number;
   /** It has `lost` files. */
   readonly isPartial: boolean;
 }
@@ -55,18 +55,18 @@ export interface MirrorFile extends PackRef {
   readonly isObject: boolean;
 }
 
-export function nameState(of: Pick<StateName, "manifestName" | "timeMs" | "cutMs" | "isPartial">): StateName {
-  const { manifestName, timeMs, cutMs, isPartial } = of;
+export function nameState(of: Pick<StateName, "manifestName" | "timeMs" | "endMs" | "isPartial">): StateName {
+  const { manifestName, timeMs, endMs, isPartial } = of;
   const padded = "0".repeat(EPOCH_DIGITS - manifestName.indexOf(".")) + manifestName;
-  const key = `${STATES}/${padded}.${timeMs}.${cutMs}${isPartial ? ".partial" : ""}`;
-  return { key, manifestName, epoch: numberOf(manifestName), timeMs, cutMs, isPartial };
+  const key = `${STATES}/${padded}.${timeMs}.${endMs}${isPartial ? ".partial" : ""}`;
+  return { key, manifestName, epoch: numberOf(manifestName), timeMs, endMs, isPartial };
 }
 
 /** Undefined for any other file. */
 export function parseStateKey(key: string): StateName | undefined {
-  const [, epoch, operation, timeMs, cutMs, partial] = KEY.exec(key) ?? [];
+  const [, epoch, operation, timeMs, endMs, partial] = KEY.exec(key) ?? [];
   if (!epoch) return undefined;
-  const times = { timeMs: Number(timeMs), cutMs: Number(cutMs) };
+  const times = { timeMs: Number(timeMs), endMs: Number(endMs) };
   return { key, manifestName: `${Number(epoch)}.${operation}`, epoch: Number(epoch), ...times, isPartial: !!partial };
 }
 

@@ -148,7 +148,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       return;
     }
     // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
-    parts.server.cut();
+    parts.server.disconnect();
     setTimeout(() => state.leave(reason), FAIL_STOP_MS);
     parts.notices
       .durabilityLost()

@@ -3,7 +3,7 @@ import { type FilePath, treesAbove } from "../model/path.js";
 /** Each lock server and each swap of the manifest handle all trees of a transaction. */
 const TREES_MAX = 64;
 
-function cut(path: string, names: number): string {
+function topOf(path: string, names: number): string {
   let end = -1;
   for (let name = 0; name < names; name++) {
     end = path.indexOf("/", end + 1);
@@ -15,12 +15,12 @@ function cut(path: string, names: number): string {
 /** The deepest few trees in which all paths lie. A transaction leases and claims these. "" is the root. */
 export function coverOf(paths: () => Iterable<FilePath>): (FilePath | "")[] {
   let best = new Set([""]);
-  for (let names = 1, isCut = true; isCut; names++) {
+  for (let names = 1, isTruncated = true; isTruncated; names++) {
     const trees = new Set<string>();
-    isCut = false;
+    isTruncated = false;
     for (const path of paths()) {
-      const tree = cut(path, names);
-      isCut ||= tree.length < path.length;
+      const tree = topOf(path, names);
+      isTruncated ||= tree.length < path.length;
       if (trees.add(tree).size > TREES_MAX) break;
     }
     if (trees.size > TREES_MAX) break;

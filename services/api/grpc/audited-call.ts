@@ -51,7 +51,7 @@ interface Said {
   readonly result?: MutationResult | undefined;
 }
 
-const cut = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX): string | undefined =>
+const shortened = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX): string | undefined =>
   text?.slice(0, lengthMax).toWellFormed() || undefined;
 
 function isRefusal(failure: SafeOperationError): boolean {
@@ -72,7 +72,7 @@ function purgeNoteOf({ name }: DescMethod, { revision, recursive, dryRun }: Said
 }
 
 const snapshotNoteOf = (method: DescMethod, { name }: Said): string | undefined =>
-  method.name.endsWith("Snapshot") ? cut(`snapshot ${name}`) : undefined;
+  method.name.endsWith("Snapshot") ? shortened(`snapshot ${name}`) : undefined;
 
 /** Collects what the audit trail says of one call, and decides whether it gets an entry. */
 export class AuditedCall {
@@ -110,9 +110,9 @@ export class AuditedCall {
     const inner: Said = write ?? part?.value ?? request;
     const { requestId, lockId } = inner.options ?? inner;
     this.said = {
-      requestId: cut(requestId),
-      lockId: cut(lockId),
-      note: cut(reason) ?? purgeNoteOf(this.method, request) ?? snapshotNoteOf(this.method, request),
+      requestId: shortened(requestId),
+      lockId: shortened(lockId),
+      note: shortened(reason) ?? purgeNoteOf(this.method, request) ?? snapshotNoteOf(this.method, request),
     };
   }
 
@@ -223,7 +223,7 @@ export class AuditedCall {
     let left = lengthsMax;
     for (const path of entry.paths.slice(0, PATHS_MAX)) {
       if (paths.length > 0 && path.length > left) break;
-      paths.push(cut(path, left) ?? "");
+      paths.push(shortened(path, left) ?? "");
       left -= path.length;
     }
     return { ...entry, paths, pathCount: paths.length < entry.paths.length ? entry.paths.length : undefined };

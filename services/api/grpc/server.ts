@@ -26,7 +26,7 @@ export interface ServerLimits extends ConsoleSettings {
 }
 
 /** How long the last answers get to be sent. */
-const CUT_MS = 50;
+const DISCONNECT_MS = 50;
 const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 /** Memory of one HTTP/2 session, besides the received bytes that no call has read yet (`receiveWindowBytes`). */
@@ -109,12 +109,12 @@ export class Server {
   /** Takes no new calls, and waits up to `ms` for those under way. Then it answers the rest with an error. */
   async close(ms: number): Promise<void> {
     const closed = new Promise<void>((resolve) => this.server.tryShutdown(() => resolve()));
-    const cut = (): void => {
+    const giveUp = (): void => {
       this.calls.answerAll(new DrainingError());
       // An immediate shutdown would drop these answers.
-      setTimeout(() => this.cut(), CUT_MS);
+      setTimeout(() => this.disconnect(), DISCONNECT_MS);
     };
-    const timer = setTimeout(cut, ms);
+    const timer = setTimeout(giveUp, ms);
     await Promise.all([closed, this.console.close()]);
     clearTimeout(timer);
     this.healthServer.forceShutdown();
@@ -122,10 +122,10 @@ export class Server {
   }
 
   /** Ends all connections at once, so that nothing more can be acknowledged (I10). */
-  cut(): void {
+  disconnect(): void {
     this.narrowWindows();
     this.server.forceShutdown();
-    this.console.cut();
+    this.console.disconnect();
     this.healthServer.forceShutdown();
   }
 }

@@ -34,7 +34,7 @@ export const applyRetention =
       bytesFreed: BigInt(retained.bytesFreed),
       pathsForgotten: BigInt(retained.pathsForgotten),
       removed,
-      truncated: retained.isCut || removed.length < ranges.length,
+      truncated: retained.isTruncated || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
       incomplete,

@@ -43,7 +43,7 @@ export async function followedRevisions(
   }
   await markPinned(store, revisions);
   const nextPageToken = next ? toPageToken(JSON.stringify(log.strands)) : "";
-  return create(ListRevisionsResponseSchema, { revisions, nextPageToken, followed: !log.isCut });
+  return create(ListRevisionsResponseSchema, { revisions, nextPageToken, followed: !log.isTruncated });
 }
 
 function strandsOf(token: string): Strand[] {

@@ -29,7 +29,7 @@ export const purgeRevisions =
           : "is the newest one, and has no content; without a revision, a purge removes a deleted path altogether",
       );
     const purged = await history.purge({ path, revision, isRecursive, dryRun, signal });
-    const { runs, isCut } = purged.removed.list();
+    const { runs, isTruncated } = purged.removed.list();
     const ranges = toRanges(runs.filter((run) => rights.mayRead(run.path)));
     const left = purged.remaining
       .filter((each) => rights.mayRead(each.path))
@@ -62,6 +62,6 @@ export const purgeRevisions =
         ...(hidden > 0 ? ["Revisions remain at paths that you may not read."] : []),
       ],
       ...(mirror && { mirrorLeaveTime: timestampFromMs(mirror.leaveMs) }),
-      truncated: isCut || removed.length < ranges.length || remaining.length < left.length,
+      truncated: isTruncated || removed.length < ranges.length || remaining.length < left.length,
     };
   };

@@ -99,11 +99,11 @@ export class ConsoleServer {
     this.server?.close();
     await Promise.allSettled([...this.answering].map((each) => once(each, "close")));
     // Browsers keep connections on which they have not sent anything yet.
-    this.cut();
+    this.disconnect();
   }
 
   /** Ends all connections at once. */
-  cut(): void {
+  disconnect(): void {
     this.server?.close();
     for (const socket of this.sockets) socket.destroy();
   }

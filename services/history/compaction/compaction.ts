@@ -122,7 +122,7 @@ export class Compaction {
     for (const { record } of batch.committed) await this.verdicts.forget(record);
   }
 
-  /** Cuts the batch down to the records whose bases are packed with them or before (H12). */
+  /** Shortens the batch to the records whose bases are packed with them or before (H12). */
   private async close(batch: Batch, read: readonly Target[], manifest: Manifest, heads: Heads): Promise<void> {
     const byJournal = Map.groupBy(batch.committed, ({ record }) => partsOf(record.operation).incarnation);
     const lengths = await this.cuts.lengthsOf({

@@ -12,7 +12,7 @@ const GEAR = Int32Array.from({ length: 256 }, (_, byte) => hash("sha256", Uint8A
 /** Holds two of the largest chunks. */
 const PENDING_BYTES = 512 * 1024;
 
-/** Cuts one content of `sizeBytes` as its parts arrive. A chunk is valid until the next one is asked for. */
+/** Splits one content of `sizeBytes` as its parts arrive. A chunk is valid until the next one is asked for. */
 export class Chunker implements Disposable {
   private readonly bits: number;
   private readonly pending: Buffer;
@@ -27,7 +27,7 @@ export class Chunker implements Disposable {
   /** Yields the chunks that no later part can change. */
   *add(part: Uint8Array): Generator<Uint8Array> {
     for (let at = 0; at < part.length; ) {
-      if (this.pendingBytes === this.pending.length) yield* this.cut(4 << this.bits);
+      if (this.pendingBytes === this.pending.length) yield* this.split(4 << this.bits);
       const some = part.subarray(at, at + this.pending.length - this.pendingBytes);
       this.pending.set(some, this.pendingBytes);
       this.pendingBytes += some.length;
@@ -37,14 +37,14 @@ export class Chunker implements Disposable {
 
   /** Yields the other chunks. */
   end(): Generator<Uint8Array> {
-    return this.cut(1);
+    return this.split(1);
   }
 
   [Symbol.dispose](): void {
     freeBuffer(this.pending);
   }
 
-  private *cut(restBytesMin: number): Generator<Uint8Array> {
+  private *split(restBytesMin: number): Generator<Uint8Array> {
     const bytes = this.pending.subarray(0, this.pendingBytes);
     let start = 0;
     while (bytes.length - start >= restBytesMin) {
@@ -63,7 +63,7 @@ function endOfChunk(bytes: Uint8Array, start: number, bits: number): number {
   let rolling = 0;
   for (let at = start + (1 << (bits - 2)); at < end; at++) {
     rolling = ((rolling << 1) + GEAR[bytes[at]!]!) | 0;
-    // A cut needs more zero bits before the average size than after it, which keeps sizes near the average.
+    // A boundary needs more zero bits before the average size than after it, which keeps sizes near the average.
     if (rolling >>> (at < average ? 30 - bits : 34 - bits) === 0) return at + 1;
   }
   return end;

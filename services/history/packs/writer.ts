@@ -217,8 +217,8 @@ export class PackWriter implements AsyncDisposable {
   }
 
   /** Appends what the chunker yields to `chunks`. */
-  private async addChunks(cut: Iterable<Uint8Array>, chunks: Chunk[]): Promise<void> {
-    for (const bytes of cut) {
+  private async addChunks(pieces: Iterable<Uint8Array>, chunks: Chunk[]): Promise<void> {
+    for (const bytes of pieces) {
       chunks.push(await this.chunks.add(bytes, hash("sha256", bytes, "binary"), chunks.at(-1)));
       await this.throttle.spend(0);
     }

@@ -29,7 +29,7 @@ export class Removals {
     for (const [at, change] of changes.entries()) this.add(change, change.path !== changes[at - 1]?.path);
   }
 
-  list(): { runs: readonly RemovedRun[]; isCut: boolean } {
+  list(): { runs: readonly RemovedRun[]; isTruncated: boolean } {
     const joined: RemovedRun[] = [];
     this.runs.sort(
       (left, right) => Number(left.path > right.path) - Number(left.path < right.path) || left.first - right.first,
@@ -42,6 +42,6 @@ export class Removals {
     }
     this.hasDropped ||= joined.length > RUNS_MAX;
     this.runs = joined.slice(0, RUNS_MAX);
-    return { runs: this.runs, isCut: this.hasDropped };
+    return { runs: this.runs, isTruncated: this.hasDropped };
   }
 }

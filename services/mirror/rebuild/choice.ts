@@ -30,7 +30,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
   const names = await reader.names();
   if (names.length === 0)
     throw new RebuildRefusedError("The mirror holds no state. Give --from the mirrorUrl of the old volume.");
-  const early = names.filter(({ cutMs }) => cutMs <= asOfMs);
+  const early = names.filter(({ endMs }) => endMs <= asOfMs);
   const progress = report.begin("search", early.length);
   // After the names: the files of a state are put before it.
   const inventory = await reader.inventory();
@@ -61,7 +61,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
     );
   }
   throw new RebuildRefusedError(
-    `The mirror has no state from before ${timeText(asOfMs)}; its oldest is of ${timeText(names.at(-1)!.cutMs)}. The history reaches further: rebuild without --as-of, then use \`safefile restore --as-of\`.`,
+    `The mirror has no state from before ${timeText(asOfMs)}; its oldest is of ${timeText(names.at(-1)!.endMs)}. The history reaches further: rebuild without --as-of, then use \`safefile restore --as-of\`.`,
   );
 }
 

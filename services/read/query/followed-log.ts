@@ -30,7 +30,7 @@ interface Reading {
 export class FollowedLog {
   private readings: Reading[];
   /** Set when an earlier name was left out because of STRANDS_MAX. */
-  isCut = false;
+  isTruncated = false;
 
   constructor(
     private readonly revisions: Revisions,
@@ -76,7 +76,7 @@ export class FollowedLog {
     const strand: Strand = { path: movedFrom.path, before: movedFrom.revision + 1, scope: "file" };
     if (!(await this.isSource(strand, info))) return;
     if (this.readings.length < STRANDS_MAX) this.readings.push({ strand, ahead: [] });
-    else this.isCut = true;
+    else this.isTruncated = true;
   }
 
   /** False if the old name was forgotten. Its numbers may then be those of a new file. */

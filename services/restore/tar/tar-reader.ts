@@ -193,8 +193,8 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
   const id = (key: "uid" | "gid"): number => number(key, NO_ID) % NO_ID;
   const kind = KINDS[header.typeKey as keyof typeof KINDS] ?? "special file";
   // Old programs mark a directory by a slash alone. A long name that was cut for the header may end in one, too.
-  const isCutName = header.typeKey === "5" && header.block?.[TYPE_AT] !== DIRECTORY_FLAG && !path.endsWith("/");
-  const type = isCutName ? "file" : kind === "file" && path.endsWith("/") ? "directory" : kind;
+  const isTruncatedName = header.typeKey === "5" && header.block?.[TYPE_AT] !== DIRECTORY_FLAG && !path.endsWith("/");
+  const type = isTruncatedName ? "file" : kind === "file" && path.endsWith("/") ? "directory" : kind;
   // Tar reads no content for directories, links and devices, whatever size they have. `D` has a list of names.
   const hasContent = type === "file" || !/^[0-7]$/.test(header.typeKey);
   const [, digest] = DIGEST_COMMENT.exec(text("comment") ?? "") ?? [];

@@ -75,7 +75,7 @@ export class Incarnation {
 
   /**
    * `incarnations/<id>` comes before any other name: a replay after a power cut tells by its boot id whether an
-   * incarnation is from before the cut or has just started.
+   * incarnation is from before the power cut or has just started.
    */
   private async makeNames(): Promise<void> {
     this.isIdentified ||= await atMember(this.volume, this.id, (name) => this.identify(name));

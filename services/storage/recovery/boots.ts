@@ -12,7 +12,7 @@ export class Boots {
 
   constructor(private readonly volume: Volume) {}
 
-  /** The incarnations that cannot have survived the cut: all of another boot id, but none that is just starting. */
+  /** The incarnations that cannot have survived the power cut: all of another boot id, but none that is just starting. */
   async before(): Promise<Set<IncarnationId>> {
     const names = new Set<string>(await membersOf(this.volume));
     for (const directory of ["staging", "journal"] as const)
@@ -26,7 +26,7 @@ export class Boots {
   async isCurrent(incarnation: IncarnationId): Promise<boolean> {
     const known = this.bootIds.get(incarnation);
     if (known !== undefined) return known === this.volume.bootId;
-    // Looked at first: otherwise an incarnation that begins between the two looks would seem to be from before the cut.
+    // Looked at first: otherwise an incarnation that begins between the two looks would seem to be from before the power cut.
     const hasBegun = await this.hasBegun(incarnation);
     const identity = await identityOf(this.volume, incarnation);
     // Without a journal it has changed nothing yet, and is about to write its identity.

@@ -36,7 +36,7 @@ export class Generations {
   private async recordOnce(): Promise<void> {
     const { directory, newest, isCurrent } = await this.read();
     if (!isCurrent) await this.make(`${directory}/${newest + 1}.${this.volume.bootId}`);
-    // Also if another replica made the name and may have died before its sync: a cut could go unnoticed without it.
+    // Also if another replica made the name and may have died before its sync: a power cut could go unnoticed without it.
     await this.volume.syncDirectory(this.volume.control(directory));
   }
 

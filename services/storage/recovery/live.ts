@@ -117,7 +117,7 @@ export class Live {
     return live?.stat.type === "file" ? live.acl : undefined;
   }
 
-  /** Whether a directory may be one that was gone before the cut, and is back with it: then it is empty. */
+  /** Whether a directory may be one that was gone before the power cut, and is back with it: then it is empty. */
   private async cameBack(path: FilePath, { kind, content }: Left): Promise<boolean> {
     if (kind !== "REMOVE_DIRECTORY" && !content) return false;
     return (await this.volume.listLive(path)).length === 0;

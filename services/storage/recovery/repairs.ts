@@ -55,7 +55,7 @@ export class Repairs {
   async putOff(path: FilePath, { epoch, head: last }: PathHistory): Promise<void> {
     for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
-      if (!seen || (await this.isFromAfterCut(seen))) return;
+      if (!seen || (await this.isFromAfterPowerCut(seen))) return;
       const isDone =
         isRepair(seen.owner) && !isFinished(seen) && !isWaiting(seen)
           ? seen.last === last || (await this.batons.move(seen, { ...seen, last }))
@@ -78,7 +78,7 @@ export class Repairs {
         continue;
       }
       if (seen.isFormat2) await this.batons.format2.keepBorn(hash);
-      if (await this.isFromAfterCut(seen)) return false;
+      if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
       // A captured revision was never published. What is there now belongs to another program.
@@ -135,7 +135,7 @@ export class Repairs {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
-    // A directory that was removed before the cut may have come back, empty, in the place of the file.
+    // A directory that was removed before the power cut may have come back, empty, in the place of the file.
     if (stat?.type === "directory")
       await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
     const staged = this.volume.control(stagedName(operation));
@@ -234,7 +234,7 @@ export class Repairs {
   }
 
   /** Whether an operation from after the power cut has the baton. It found the path repaired, or it had not begun. */
-  private async isFromAfterCut({ owner, last }: Baton): Promise<boolean> {
+  private async isFromAfterPowerCut({ owner, last }: Baton): Promise<boolean> {
     for (const operation of [owner, last]) {
       if (operation === NO_OPERATION || isRepair(operation)) continue;
       if (await this.boots.isCurrent(partsOf(operation).incarnation)) return true;

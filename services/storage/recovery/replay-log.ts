@@ -279,7 +279,7 @@ export class ReplayLog {
 
 /**
  * What a baton proves. The owner of a finished one is resolved, too. An unfinished repair proves nothing: it has raised
- * the epoch, and its `last` is from before the cut. Nor does a cold path: the cut may have taken a new baton away.
+ * the epoch, and its `last` is from before the power cut. Nor does a cold path: the power cut may have taken a new baton away.
  */
 function witnessOf(baton: Baton): Witness | undefined {
   const { epoch, owner, last } = baton;

@@ -138,7 +138,7 @@ export class Replay {
     for await (const [operation, batons] of this.parts.waiting.all()) {
       if (log.isUnresolved(operation)) continue;
       kept.add(operation);
-      // A record of a later epoch shows that the path was published, and that the cut has brought its baton back.
+      // A record of a later epoch shows that the path was published, and that the power cut has brought its baton back.
       for (const [path, { epoch }] of batons) if (epoch > (paths.get(path)?.epoch ?? 0)) open.delete(path);
     }
     return {

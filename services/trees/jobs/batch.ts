@@ -31,8 +31,8 @@ export class Batch {
     private readonly work: TreeWork,
   ) {}
 
-  /** Cuts `steps` into batches. The last one may have no intent. */
-  static async *cut(
+  /** Splits `steps` into batches. The last one may have no intent. */
+  static async *split(
     volume: Volume,
     work: TreeWork,
     steps: AsyncIterable<Step>,

@@ -52,7 +52,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     using lease = await jobLease(dependencies, job, treesOf(job.request), this.stop);
     if (recorder.progress.counting) await this.count();
     const { volume, limits } = dependencies;
-    for await (const batch of Batch.cut(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
+    for await (const batch of Batch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
       const { intents, entries, isLast } = batch;
       if (intents.length === 0) continue;
       await this.checkWanted();

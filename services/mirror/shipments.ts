@@ -8,15 +8,15 @@ import type { State } from "./state.js";
 
 const SCHEDULES = "captures/schedules";
 
-/** A state that the volume has had. */
-export type Cut = Pick<State, "manifestName" | "manifest" | "schedules" | "timeMs" | "cutMs">;
+/** A state that the volume has had, on its way to the mirror. */
+export type Shipment = Pick<State, "manifestName" | "manifest" | "schedules" | "timeMs" | "endMs">;
 
 /** Brings about manifests that have all changes before one instant, and none after it. */
-export class Cuts {
+export class Shipments {
   constructor(private readonly parts: MirroredParts) {}
 
   /** The present manifest, if no journal has a record behind its mark. It only reads, so an idle volume stays idle. */
-  async present(): Promise<Cut | undefined> {
+  async present(): Promise<Shipment | undefined> {
     const { volume, archive, journals } = this.parts;
     const timeMs = await this.nowMs();
     const current = await archive.manifests.current();
@@ -25,11 +25,11 @@ export class Cuts {
       for await (const _record of journals.scan(incarnation, archive.markOf(incarnation))) return undefined;
     // A scan passes over what was packed meanwhile.
     const isSame = (await archive.manifests.current()).manifest.generation === current.manifest.generation;
-    return isSame ? await this.cutOf(current, timeMs) : undefined;
+    return isSame ? await this.shipmentOf(current, timeMs) : undefined;
   }
 
   /** Has all replicas end their journals at one instant, as a snapshot does, and packs up to there. */
-  async take(signal: AbortSignal): Promise<Cut> {
+  async take(signal: AbortSignal): Promise<Shipment> {
     const { history, batons } = this.parts;
     if (!batons.cold.isOn || !history.manifests.known.name) await history.upgrade(signal);
     const timeMs = await this.nowMs();
@@ -43,10 +43,10 @@ export class Cuts {
       },
       signal,
     });
-    return await this.cutOf(taken, timeMs);
+    return await this.shipmentOf(taken, timeMs);
   }
 
-  private async cutOf({ name, manifest }: Current, timeMs: number): Promise<Cut> {
+  private async shipmentOf({ name, manifest }: Current, timeMs: number): Promise<Shipment> {
     const { volume } = this.parts;
     const schedules = [];
     for (const leaf of ((await volume.list(volume.control(SCHEDULES))) ?? []).sort()) {
@@ -55,7 +55,7 @@ export class Cuts {
       const bytes = await readWhole(volume, volume.control(place));
       if (bytes) schedules.push({ place, text: bytes.toString() });
     }
-    return { manifestName: name, manifest, schedules, timeMs, cutMs: Math.max(timeMs, Date.now()) };
+    return { manifestName: name, manifest, schedules, timeMs, endMs: Math.max(timeMs, Date.now()) };
   }
 
   /** A state's time lets those before it expire. So a clock that is behind the volume's must not date it. */
