@@ -23,12 +23,12 @@ export const operationId = (incarnation: IncarnationId, sequence: number): Opera
   `${incarnation}.${sequence}` as OperationId;
 
 /**
- * The id of a repair after a power cut, which publishes a path's head again and makes no revision. The `r` tells
- * replicas that find it unfinished to repeat the repair: the last operation that its baton names may be out of date.
+ * The id of a redo after a power cut, which publishes a path's head again and makes no revision. The `r` tells
+ * replicas that find it unfinished to repeat the redo: the last operation that its baton names may be out of date.
  */
-export const repairId = (incarnation: IncarnationId, sequence: number): OperationId =>
+export const redoId = (incarnation: IncarnationId, sequence: number): OperationId =>
   `${incarnation}.${sequence}r` as OperationId;
-export const isRepair = (operation: OperationId): boolean => operation.endsWith("r");
+export const isRedo = (operation: OperationId): boolean => operation.endsWith("r");
 
 /** Splits an operation id. Throws on anything else, NO_OPERATION included. */
 export function partsOf(operation: OperationId): { incarnation: IncarnationId; sequence: number } {

@@ -7,7 +7,7 @@ import { TrustedTime } from "../history/time/trusted-time.js";
 import { Announcer } from "../index/feed/announcer.js";
 import { Budget } from "../index/feed/budget.js";
 import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
-import { Repair } from "../index/feed/repair.js";
+import { Resender } from "../index/feed/resender.js";
 import { Tails } from "../index/feed/tails.js";
 import type { Index } from "../index/redis/index.js";
 import { Breaking } from "../locks/client-locks/breaking.js";
@@ -170,7 +170,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     },
     (operation) => listener.published?.(operation),
   );
-  const takeover: Takeover = new Takeover(batons, resolver, (path) => replay.repair(path));
+  const takeover: Takeover = new Takeover(batons, resolver, (path) => replay.redo(path));
   const protocol = { volume, journals, batons, resolver, takeover };
   const begin = (operation: Operation): Attempt =>
     new Attempt(
@@ -263,7 +263,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       await listener.died?.(dead);
     },
   );
-  const repair = new Repair(index, journals, incarnation.id, announcer, tails);
+  const resender = new Resender(index, journals, incarnation.id, announcer, tails);
   const replay = new Replay({ ...storage, volume, incarnation }, survivor, config.recoverParallel);
   const uploads = new Uploads(volume, incarnation, config);
   const scheduler = new Scheduler();
@@ -335,7 +335,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     revisions,
     rebuild,
     budget,
-    repair,
+    resender,
     tails,
     survivor,
     replay,

@@ -17,7 +17,7 @@ import type { Components } from "./assembly.js";
 /** Stands for the owner of the changes that a replay could not bring back. */
 const REPLAY = "replay";
 
-/** What a replica does in the background: it recovers dead replicas, repairs the index, compacts, and cleans up. */
+/** What a replica does in the background: it recovers dead replicas, sends the index what it has lost, compacts, and cleans up. */
 export class Upkeep {
   constructor(
     private readonly components: Components,
@@ -56,7 +56,7 @@ export class Upkeep {
       "the lowering of modes": () => engine.volume.lowerModes?.(),
       "the publication of waiting changes": () => this.publishWaiting(),
       "the look at what a replay has left": () => this.lookAtReplay(),
-      "repair of the index": () => this.repairIndex(),
+      "resending to the index": () => this.resend(),
       "the budget of the index": (signal) => engine.budget.tend(signal),
       "the takeover of restores": () => restores.look(),
       "the takeover of captures": () => capturing.jobs.look(),
@@ -114,7 +114,7 @@ export class Upkeep {
     }
   }
 
-  /** It only looks: each try to repair a path would write its whole content. */
+  /** It only looks: each try to redo a path would write its whole content. */
   private async lookAtReplay(): Promise<void> {
     const { engine, notices } = this.components;
     const error = await engine.replay.firstObstacle();
@@ -134,8 +134,8 @@ export class Upkeep {
     );
   }
 
-  private async repairIndex(): Promise<void> {
-    const records = await this.components.engine.repair.look();
+  private async resend(): Promise<void> {
+    const records = await this.components.engine.resender.look();
     if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
   }
 

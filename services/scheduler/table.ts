@@ -134,7 +134,7 @@ export const PERIODIC = {
   "the lowering of modes": { does: "makes directories read-only again that a dead replica has opened", ...beat },
   "the publication of waiting changes": { does: "tries committed changes again that have met an obstacle", ...beat },
   "the look at what a replay has left": { does: "reports paths that a replay could not bring back", ...beat },
-  "repair of the index": { does: "sends changes again that Redis has lost", ...beat },
+  "resending to the index": { does: "sends changes again that Redis has lost", ...beat },
   "the budget of the index": { does: "takes packed revisions out of Redis", ...beat },
   "the takeover of restores": { does: "goes on with those of dead replicas", ...beat },
   "the takeover of captures": { does: "goes on with those of dead replicas", ...beat },

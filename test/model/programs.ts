@@ -27,7 +27,7 @@ export interface Wish {
 class GivenUp extends Error {}
 
 /** Operations of a replay end in `r`. Another replica repeats an unfinished one instead of resolving it. */
-export const isRepair = (operation: Operation): boolean => operation.endsWith("r");
+export const isRedo = (operation: Operation): boolean => operation.endsWith("r");
 
 const TRIES = 3;
 const leaf = (operation: Operation, path: Path): string => `${call.committed(operation)}/${path}`;
@@ -117,7 +117,7 @@ export class Replica {
         yield* this.giveBirth(operation, path);
         continue;
       }
-      if (!isFinished(seen) && isRepair(seen.owner) && !isWaiting(seen)) throw new GivenUp();
+      if (!isFinished(seen) && isRedo(seen.owner) && !isWaiting(seen)) throw new GivenUp();
       const last = yield* this.lastAfter(seen, path);
       const next = { epoch: seen.epoch + 1, owner: operation, last };
       if (yield* call.moveBaton(path, seen, next)) return next;
@@ -341,7 +341,7 @@ export class Replica {
    * One path of a replay after a power cut: gives it the live file and the baton of its head, while other replicas may
    * do the same.
    */
-  *repair(operation: Operation, path: Path, isAfter: (operation: Operation) => boolean): Program {
+  *redo(operation: Operation, path: Path, isAfter: (operation: Operation) => boolean): Program {
     const known = yield* readHistory(path, this.plant);
     for (let attempt = 0; attempt < TRIES; attempt++) {
       const seen = yield* call.look(path);
@@ -349,7 +349,7 @@ export class Replica {
       const { head } = known;
       const isLive = yield* call.holds(path, head);
       if (isLive && isFinished(seen) && seen.last === head && seen.epoch >= known.epoch) return;
-      // Another replica that repairs this path must be stopped before its baton is moved. Otherwise it would publish
+      // Another replica that redoes this path must be stopped before its baton is moved. Otherwise it would publish
       // later.
       if (!isFinished(seen)) yield* call.rename(call.staged(seen.owner), call.fenced(seen.owner));
       const settled = { epoch: Math.max(seen.epoch, known.epoch) + 1, owner: head, last: head };

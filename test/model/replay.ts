@@ -85,7 +85,7 @@ function readBaton(
     witnesses.set(path as FilePath, { epoch: seen.epoch, last: seen.last as OperationId });
 }
 
-/** The history of one path, as a replica reads it before it repairs anything. */
+/** The history of one path, as a replica reads it before it redoes anything. */
 export const readHistory = (path: Path, plant: Plant | undefined): Call<PathHistory> =>
   new Call(`read the history of ${path}`, (state) => {
     const known = historyIn(state, plant).paths.get(path as FilePath);

@@ -251,7 +251,7 @@ const SCENARIOS = {
       request: undefined,
     });
     state.heads.set("p", [OLDEST, "A1"]);
-    const replay = (incarnation: string): Program => by.repair(`${incarnation}1`, "p", isFrom("BCX"));
+    const replay = (incarnation: string): Program => by.redo(`${incarnation}1`, "p", isFrom("BCX"));
     const start = (incarnation: string) =>
       inTurn(
         () => replay(incarnation),

@@ -33,7 +33,7 @@ test("I5: a replica that indexes its own changes again also indexes the ones bef
   await redis.del(`${prefix}f:${pathHash("a" as FilePath)}`, `${prefix}r:first`, `${prefix}watermarks`);
   const ready = (await redis.get(`${prefix}ready`)) ?? "";
   await redis.set(`${prefix}ready`, ready.replace(/[0-9a-f]{40}/, "0".repeat(40)));
-  assert.equal(await core.repair.look(), 2);
+  assert.equal(await core.resender.look(), 2);
   const again = await core.write("a", "one", "first");
   assert.deepEqual([again.operation, again.replayed], [first.operation, true]);
 });

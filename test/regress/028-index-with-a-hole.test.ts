@@ -43,7 +43,7 @@ test("I5: a request id that Redis lost is found, even if a later change of the f
 
   const again = await other.write("f", "two", "lost");
   assert.deepEqual([again.operation, again.replayed], [lost.operation, true]);
-  await core.repair.look();
+  await core.resender.look();
   assert.equal((await core.index.lookUp("lost", [])).earlier, lost.operation);
   assert.equal(await core.index.indexedRevision(F), 3);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type Config, schema } from "../../services/config/config.js";
-import { isOperationId, isRepair, type OperationId } from "../../services/model/operation.js";
+import { isOperationId, isRedo, type OperationId } from "../../services/model/operation.js";
 import { JournalCorruptError } from "../../services/storage/journal/reader.js";
 import { isDamage } from "../../services/storage/protocol/heads.js";
 import type { ProcessIdentity } from "../../services/volume/process.js";
@@ -302,7 +302,7 @@ export class Simulation {
     const operation = (source ?? "").split("/").find(isOperationId);
     if (operation && !before && this.kind === "network" && source?.includes("/staging/"))
       this.ledger.linked.add(operation);
-    if (operation && !isRepair(operation as OperationId)) this.ledger.publish(path, operation);
+    if (operation && !isRedo(operation as OperationId)) this.ledger.publish(path, operation);
     else if (operation) this.ledger.touched.delete(path);
   }
 

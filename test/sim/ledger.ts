@@ -117,7 +117,7 @@ export class Ledger {
   }
 
   cut(): void {
-    // A slow replay may repair a path once more after another replay has ended. A cut takes that repair back, and
+    // A slow replay may redo a path once more after another replay has ended. A cut takes that redo back, and
     // what the other program wrote is there again.
     for (const path of this.touchedSinceCut) this.touched.add(path);
     this.touchedSinceCut.clear();

@@ -203,7 +203,7 @@ export class Journaling {
 
   /**
    * Whether the look came after all that the service has put at the path, whose baton the capture now has at `epoch`.
-   * The same head does not prove that: it may have been committed but not published yet, or a repair may have put it back.
+   * The same head does not prove that: it may have been committed but not published yet, or a redo may have put it back.
    */
   private async followsHead(item: Item, epoch: number): Promise<boolean> {
     const { volume } = this.dependencies;

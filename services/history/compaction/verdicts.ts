@@ -1,5 +1,5 @@
 import { eachOf } from "../../model/each.js";
-import { isRepair, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { Serial } from "../../model/serial.js";
@@ -95,7 +95,7 @@ export class Verdicts {
     }
     if (walk.committed.has(operation)) return true;
     const { baton } = walk;
-    if (isFinished(baton) || !isRepair(baton.owner)) return false;
+    if (isFinished(baton) || !isRedo(baton.owner)) return false;
     // An unfinished repair may name the last operation from before a power cut, which refutes only what came before it.
     const last = await this.dependencies.heads.lastOf(path, baton.last);
     return last && last.change.epoch > epoch ? false : undefined;
@@ -157,7 +157,7 @@ export class Verdicts {
     const none = batons.cold.isOn ? coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 }) : undefined;
     const baton = (await batons.look(path, () => recorded)) ?? none;
     // The upgrade would drop the baton of an unfinished repair once its records are packed.
-    if (!baton || (baton.isFormat2 && isRepair(baton.owner) && !isFinished(baton))) return undefined;
+    if (!baton || (baton.isFormat2 && isRedo(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };
   }

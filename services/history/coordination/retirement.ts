@@ -1,5 +1,5 @@
 import { eachOf } from "../../model/each.js";
-import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
+import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
 import { removeOldBatons } from "../../old-formats/old-batons.js";
 import { waitForReplica } from "../../scheduler/waits.js";
@@ -189,7 +189,7 @@ export class Retirement {
     if (
       baton &&
       !isFinished(baton) &&
-      !isRepair(baton.owner) &&
+      !isRedo(baton.owner) &&
       (await isClosed(volume, partsOf(baton.owner).incarnation))
     ) {
       await batons.move(baton, { ...baton, owner: baton.last });

@@ -1,6 +1,6 @@
 /** Replaces batons that are lost, or older than the records of their paths. */
 
-import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
+import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import { type Baton, batonDirectory, batonName, isFinished } from "../../storage/protocol/baton.js";
@@ -74,7 +74,7 @@ export class BatonRepair {
   private isOutdated(path: FilePath, baton: Baton): boolean {
     const { survey } = this;
     if (baton.epoch < survey.epochOf(path)) return true;
-    if (isFinished(baton) || isRepair(baton.owner) || survey.isAborted(baton.owner)) return false;
+    if (isFinished(baton) || isRedo(baton.owner) || survey.isAborted(baton.owner)) return false;
     // An incarnation is closed, and a record packed, only after their batons were passed on.
     const isRecorded = survey.journals.changesOf(path).some(({ operation }) => operation === baton.owner);
     return (isRecorded && this.isClosed(baton)) || survey.packs.paths.get(path)?.head?.operation === baton.owner;

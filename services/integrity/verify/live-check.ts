@@ -1,5 +1,5 @@
 import { hasContent, sameTarget, typeOfContent } from "../../model/link.js";
-import { isRepair, NO_OPERATION } from "../../model/operation.js";
+import { isRedo, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, isPathHash, isWaiting, newestBaton } from "../../storage/protocol/baton.js";
@@ -83,7 +83,7 @@ export async function* checkLive(scope: VerifyScope, path: FilePath): AsyncGener
     const { revision } = head.change;
     const baton = await scope.batons.look(path);
     if (!baton || isFinished(baton)) yield { ...difference, path, revision };
-    else if (isRepair(baton.owner) && !isWaiting(baton)) yield { ...NOT_REPAIRED, path, revision };
+    else if (isRedo(baton.owner) && !isWaiting(baton)) yield { ...NOT_REPAIRED, path, revision };
     // `checkPublished` reports a committed change that waits to be published.
     else if (!(await scope.volume.stat(scope.volume.control(committedName(head.record.operation)))))
       yield { ...difference, path, revision };

@@ -154,7 +154,7 @@ local function wake(targets)
 end
 
 -- Writes all entries onto their paths again when Redis has lost one of the keys that say which paths have entries.
-local function repair(targets)
+local function relist(targets)
   local noTrees = redis.call('EXISTS', P .. 't') == 0
   local isBroken = isLost()
   for _, target in ipairs(targets) do

@@ -65,7 +65,7 @@ if verb == 'acquire' then
   local entry = cjson.decode(entryText)
   local remainingMs = termOf(entry.u)
   if not remainingMs then return { -2, now } end
-  repair(entry.t)
+  relist(entry.t)
   local found = blockerOf(entry, id)
   if found then
     local theirs = lineOf(found)

@@ -40,7 +40,7 @@ export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch
 }
 
 /**
- * The batons on the volume. Changes, the lane, client locks and repairs all take a baton here, by `take` or `takeSeen`.
+ * The batons on the volume. Changes, the lane, client locks and redos all take a baton here, by `take` or `takeSeen`.
  * It keeps no state, so it also runs on the volume's thread. `Batons` adds what a replica remembers.
  */
 export class BatonFiles {

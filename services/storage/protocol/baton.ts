@@ -48,7 +48,7 @@ export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 
 export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.last}r`;
 
-/** Older versions take the `r` for an unfinished repair, so they never take the live file for the head either. */
+/** Older versions take the `r` for an unfinished redo, so they never take the live file for the head either. */
 export const waitingBaton = (taken: Baton): Baton => ({
   ...taken,
   epoch: taken.epoch + 1,

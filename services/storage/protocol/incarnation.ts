@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import { z } from "zod";
 import { isRefusal, meaningOf } from "../../errors/index.js";
-import { type IncarnationId, type OperationId, operationId, repairId } from "../../model/operation.js";
+import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { codeOf, type Name, succeeded, type Volume } from "../../volume/volume.js";
@@ -107,10 +107,10 @@ export class Incarnation {
     return operationId(this.id, this.sequence);
   }
 
-  nextRepair(): OperationId {
+  nextRedo(): OperationId {
     this.assertEntered();
     this.sequence += 1;
-    return repairId(this.id, this.sequence);
+    return redoId(this.id, this.sequence);
   }
 
   private assertEntered(): void {

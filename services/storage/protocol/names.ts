@@ -30,7 +30,7 @@ export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES
 }
 
 export const stagingOf = (incarnation: IncarnationId): string => `staging/${incarnation}`;
-/** In the flat layout, which repairs always have. staging.ts knows the other one. */
+/** In the flat layout, which redos always have. staging.ts knows the other one. */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
 export const committedName = (operation: OperationId): string => `committed/${operation}`;

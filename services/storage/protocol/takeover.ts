@@ -1,4 +1,4 @@
-import { isRepair, type OperationId } from "../../model/operation.js";
+import { isRedo, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type Baton, isFinished, isWaiting } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
@@ -23,8 +23,8 @@ export class Takeover {
   constructor(
     private readonly batons: Batons,
     private readonly resolver: Resolver,
-    /** Repeats the repair of a path after a power cut, which the replica that owned it may have left unfinished. */
-    private readonly repair: (path: FilePath) => Promise<unknown>,
+    /** Repeats the redo of a path after a power cut, which the replica that owned it may have left unfinished. */
+    private readonly redo: (path: FilePath) => Promise<unknown>,
   ) {}
 
   async take(path: FilePath, taker: Taker): Promise<Baton> {
@@ -35,7 +35,7 @@ export class Takeover {
         await this.resolver.syncPublished();
         return { owner: taker.ownerAfter(seen.last), last: seen.last };
       }
-      if (isRepair(seen.owner) && !isFinished(seen)) await this.repair(path);
+      if (isRedo(seen.owner) && !isFinished(seen)) await this.redo(path);
       else if (await taker.meet(seen)) own = seen;
       else {
         const last = await this.resolver.lastAfter(seen, path);

@@ -2,7 +2,7 @@ import { hasEntries } from "../../model/acl.js";
 import { eachOf } from "../../model/each.js";
 import {
   type IncarnationId,
-  isRepair,
+  isRedo,
   NO_OPERATION,
   type OperationId,
   partsOf,
@@ -196,7 +196,7 @@ export class ReplayLog {
     return steps;
   }
 
-  /** Reads only aborts. Operations that were recorded since the first reading found their paths repaired. */
+  /** Reads only aborts. Operations that were recorded since the first reading found their paths redone. */
   private async readAborts(incarnation: IncarnationId): Promise<void> {
     const reading = this.readings.get(incarnation);
     if (reading?.from?.isFinal) return;
@@ -278,12 +278,12 @@ export class ReplayLog {
 }
 
 /**
- * What a baton proves. The owner of a finished one is resolved, too. An unfinished repair proves nothing: it has raised
+ * What a baton proves. The owner of a finished one is resolved, too. An unfinished redo proves nothing: it has raised
  * the epoch, and its `last` is from before the power cut. Nor does a cold path: the power cut may have taken a new baton away.
  */
 function witnessOf(baton: Baton): Witness | undefined {
   const { epoch, owner, last } = baton;
   if (baton.isCold) return undefined;
   if (isFinished(baton)) return { epoch: epoch + 1, last };
-  return isRepair(owner) ? undefined : { epoch, last };
+  return isRedo(owner) ? undefined : { epoch, last };
 }

@@ -1,6 +1,6 @@
 import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
-import { type IncarnationId, isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
@@ -19,7 +19,7 @@ import { Generations } from "./generations.js";
 import type { CommitHistory, PathHistory } from "./history.js";
 import { Leftovers } from "./leftovers.js";
 import { ReplayLog } from "./replay-log.js";
-import { Repairs } from "./repairs.js";
+import { Redo } from "./redo.js";
 import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
 import { inOrder, type Waves, waveOf } from "./waves.js";
 
@@ -28,7 +28,7 @@ export interface Replayed {
   /** Paths whose live file was not the head. */
   readonly republished: number;
   readonly leftOut: number;
-  /** Paths whose head the file system does not let be published. The next change of such a path repairs it first. */
+  /** Paths whose head the file system does not let be published. The next change of such a path redoes it first. */
   readonly refused?: readonly FilePath[];
 }
 
@@ -77,7 +77,7 @@ export class Replay {
   /** What has kept this replica's replay from bringing paths back. */
   private readonly obstacles = new Map<FilePath, UnpublishedError>();
   private readonly boots: Boots;
-  private readonly repairs: Repairs;
+  private readonly redo: Redo;
   private readonly generations: Generations;
 
   constructor(
@@ -88,7 +88,7 @@ export class Replay {
   ) {
     const { volume, batons, heads, store, incarnation } = parts;
     this.boots = new Boots(volume);
-    this.repairs = new Repairs(volume, batons, heads, store, incarnation, this.boots);
+    this.redo = new Redo(volume, batons, heads, store, incarnation, this.boots);
     this.generations = new Generations(volume);
   }
 
@@ -101,18 +101,18 @@ export class Replay {
       const replayed = (await this.generations.bootState()) === "BEHIND" ? await this.run() : undefined;
       await this.generations.record();
       this.course = undefined;
-      this.repairs.obstacle = undefined;
+      this.redo.obstacle = undefined;
       return replayed;
     } catch (error) {
       throw refusalIn(error) ? new UnfinishedReplayError([...(this.course?.open ?? [])], error) : error;
     }
   }
 
-  /** The obstacle of the first path that the replay has left, and that no change has repaired since. */
+  /** The obstacle of the first path that the replay has left, and that no change has redone since. */
   async firstObstacle(): Promise<UnpublishedError | undefined> {
     for (const [path, error] of this.obstacles) {
       const baton = await this.parts.batons.look(path);
-      if (baton && isRepair(baton.owner) && !isFinished(baton)) return error;
+      if (baton && isRedo(baton.owner) && !isFinished(baton)) return error;
       this.obstacles.delete(path);
     }
     return undefined;
@@ -124,7 +124,7 @@ export class Replay {
     const replayed = await this.goOn(course, this.parallel).catch(ignoreRefused);
     if (replayed) return replayed;
     await course.leftovers.trimJournals((incarnation) => course.log.endOf(incarnation)).catch(ignoreRefused);
-    // One path after the other: what a repair replaces makes room for the next.
+    // One path after the other: what a redo replaces makes room for the next.
     return await this.goOn(course, 1);
   }
 
@@ -156,12 +156,12 @@ export class Replay {
   /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
   private async goOn(course: Course, parallel: number): Promise<Replayed> {
     const { before, log } = course;
-    this.repairs.obstacle = undefined;
+    this.redo.obstacle = undefined;
     // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
     await this.prepare(course).catch((error: unknown) => this.meet(error));
     await this.endClaims(course);
-    await this.repairAll(course, parallel);
-    if (this.repairs.obstacle) throw this.repairs.obstacle;
+    await this.redoAll(course, parallel);
+    if (this.redo.obstacle) throw this.redo.obstacle;
     await this.parts.checkpoints.syncNames();
     // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
     // power may fail before they have it.
@@ -175,7 +175,7 @@ export class Replay {
     return { paths: paths.size, republished, leftOut: leftOut.length, ...(refused.length > 0 && { refused }) };
   }
 
-  /** Aborts what is left out before the first repair: that takes a baton, which may be the only proof against it. */
+  /** Aborts what is left out before the first redo: that takes a baton, which may be the only proof against it. */
   private async prepare({ leftovers, notAborted }: Course): Promise<void> {
     await leftovers.remove();
     await this.parts.incarnation.enter();
@@ -196,8 +196,8 @@ export class Replay {
     }
   }
 
-  /** Repairs all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
-  private async repairAll(course: Course, parallel: number): Promise<void> {
+  /** Redoes all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
+  private async redoAll(course: Course, parallel: number): Promise<void> {
     const { log, history, open, refused } = course;
     const waves: Waves = { gone: [], made: [], files: [], removed: [] };
     for (const path of open) {
@@ -207,49 +207,49 @@ export class Replay {
     }
     /** Operations with a file that cannot be brought back. */
     const unwritten = new Set<OperationId>();
-    const repairOrPutOff = async (path: FilePath): Promise<void> => {
+    const redoOrPutOff = async (path: FilePath): Promise<void> => {
       try {
-        if (await this.repair(path)) course.republished += 1;
+        if (await this.redo(path)) course.republished += 1;
       } catch (error) {
         // One immutable file must not keep the replica from serving all others.
         if (!REFUSALS.has(meaningOf(codeOf(error) ?? ""))) throw error;
-        await this.repairs.putOff(path, history.paths.get(path) as PathHistory);
+        await this.redo.putOff(path, history.paths.get(path) as PathHistory);
         refused.push(path);
         if (error instanceof UnpublishedError) this.obstacles.set(path, error);
       }
       open.delete(path);
     };
-    const repair = (path: FilePath) => repairOrPutOff(path).catch((error: unknown) => this.meet(error));
+    const redo = (path: FilePath) => redoOrPutOff(path).catch((error: unknown) => this.meet(error));
     const known = (path: FilePath) => history.paths.get(path) as PathHistory;
     // A moved file stays at its old path while the new one refuses it (I2).
     const remove = async (path: FilePath): Promise<void> => {
-      if (!unwritten.has(known(path).head)) return await repair(path);
-      await this.repairs.putOff(path, known(path));
+      if (!unwritten.has(known(path).head)) return await redo(path);
+      await this.redo.putOff(path, known(path));
       open.delete(path);
     };
     const sizeOf = (path: FilePath): number =>
       log.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
     for (const { gone, made, files, removed } of inOrder(waves)) {
-      await eachOf(made.sort(), 1, repair);
-      // The smallest first, so that a file for which there is no room keeps no smaller one from its repair.
+      await eachOf(made.sort(), 1, redo);
+      // The smallest first, so that a file for which there is no room keeps no smaller one from its redo.
       const bySize = files.sort((left, right) => sizeOf(left) - sizeOf(right));
       const before = refused.length;
-      await eachOf(bySize, parallel, repair);
+      await eachOf(bySize, parallel, redo);
       for (const path of refused.slice(before)) unwritten.add(known(path).head);
       await eachOf(gone, parallel, (path) => remove(path).catch((error: unknown) => this.meet(error)));
       // The deepest first.
-      await eachOf(removed.sort().reverse(), 1, repair);
+      await eachOf(removed.sort().reverse(), 1, redo);
     }
   }
 
   /** Notes what keeps the replay from its end. Throws any error but that of a full or read-only volume. */
   private meet(error: unknown): void {
     if (!refusalIn(error)) throw error;
-    this.repairs.obstacle ??= error;
+    this.redo.obstacle ??= error;
   }
 
   /**
-   * The history of a path; undefined if it has none. During a replay it is known. A replica that later meets a repair
+   * The history of a path; undefined if it has none. During a replay it is known. A replica that later meets a redo
    * which a dead one left unfinished may have to read all journals, because by then checkpoints vouch for everything.
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
@@ -281,13 +281,13 @@ export class Replay {
 
   /**
    * Makes live file and baton of `path` those of its head, under the baton. True if the live file was another one. It
-   * also repeats an unfinished repair of another replica, because the `last` of that baton may be out of date.
+   * also repeats an unfinished redo of another replica, because the `last` of that baton may be out of date.
    */
-  async repair(path: FilePath): Promise<boolean> {
+  async redo(path: FilePath): Promise<boolean> {
     const known = await this.historyOf(path);
     if (!known) return false;
     try {
-      return await this.repairs.repair(path, known, () => this.leftAt(path, known.head));
+      return await this.redo.redo(path, known, () => this.leftAt(path, known.head));
     } catch (error) {
       if (REFUSALS.has(meaningOf(codeOf(error) ?? "")))
         throw new UnpublishedError(blankRecord(known.head), [path], error, await remedyOf(this.parts.volume, path, error));
@@ -295,7 +295,7 @@ export class Replay {
       // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
       const revision = (await this.parts.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
       this.parts.journals.onDamage(new RevisionCorruptError({ path, revision, where: (error as Error).message }, error));
-      return await this.repairs.repair(path, known, async () => undefined);
+      return await this.redo.redo(path, known, async () => undefined);
     }
   }
 }

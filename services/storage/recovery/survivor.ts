@@ -1,4 +1,4 @@
-import { type IncarnationId, isOperationId, isRepair, type OperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isOperationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
@@ -219,7 +219,7 @@ export class Survivor {
 
   private async passOn(path: FilePath, recorded: OperationId): Promise<void> {
     const baton = await this.batons.look(path, () => recorded);
-    if (!baton || isFinished(baton) || isRepair(baton.owner)) return;
+    if (!baton || isFinished(baton) || isRedo(baton.owner)) return;
     if (partsOf(baton.owner).incarnation !== partsOf(recorded).incarnation) return;
     const last = await this.resolver.lastAfter(baton, path);
     await this.batons.move(baton, { ...baton, owner: last, last });

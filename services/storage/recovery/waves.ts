@@ -13,7 +13,7 @@ export function waveOf(change: Pick<PathChange, "kind" | "content"> | undefined)
 }
 
 /**
- * The order of repairs. Files and directories are brought back before others are removed, so that a moved file is
+ * The order of redos. Files and directories are brought back before others are removed, so that a moved file is
  * always at one of its names. Only a removal that stands in the way comes first: of a file where a directory belongs,
  * or of what is in a directory where a file belongs.
  */

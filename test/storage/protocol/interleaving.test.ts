@@ -95,7 +95,7 @@ async function write(
   const plain = { makes: deletes ? ("nothing" as const) : ("file" as const), mode: undefined, uploadId: undefined };
   const parts = targets.map((each) => ({ ...plain, path: each, createOnly: kind === "create" }));
   const checks = kind === "look" ? PATHS.filter((each) => each !== target) : [];
-  const takeover = new Takeover(batons, resolver, async () => assert.fail("no repairs"));
+  const takeover = new Takeover(batons, resolver, async () => assert.fail("no redos"));
   const attempt = new Attempt({ volume, journals, batons, resolver, takeover }, operation, parts, checks);
   try {
     const { files, looks } = await attempt.enter(NEVER);

@@ -75,10 +75,10 @@ async function compare(history: History, remains: Remains): Promise<{ context: n
       `what was committed on ${path}`,
     );
     if (bounded.paths.has(path)) continue;
-    // No repair is due here, so the baton must already be right.
+    // No redo is due here, so the baton must already be right.
     const baton = remains.batons.get(pathHash(path));
     assert(baton);
-    assert.equal(baton.last, all?.head ?? NO_OPERATION, `the baton of ${path}, which is not repaired`);
+    assert.equal(baton.last, all?.head ?? NO_OPERATION, `the baton of ${path}, which is not redone`);
     if (!isFinished(baton)) assert(!history.records.some(({ operation }) => operation === baton.owner));
   }
   return { context };
@@ -115,7 +115,7 @@ test(`I7: a replay that is interrupted and repeated decides the same, for ${RUNS
       const choose = () => choices.next().value as number;
       const remains = play(run).cut(choose);
       const first = (await remains.read("unresolved")).history();
-      const again = (await remains.repairPartly(first, choose).read("unresolved")).history();
+      const again = (await remains.redoPartly(first, choose).read("unresolved")).history();
       assert.deepEqual([...again.paths.keys()], [...first.paths.keys()]);
       assert.deepEqual(again.leftOut, [], "all that is left out was aborted by the first");
       for (const [path, { head, chain }] of first.paths) {
@@ -165,5 +165,5 @@ test("I17: a record that changes several paths is found through one of them and 
   await compare(history, remains);
   const bounded = (await remains.read("unresolved")).history();
   assert.deepEqual(bounded.leftOut, [stopped]);
-  assert.deepEqual([...bounded.paths.keys()].sort(), ["p", "q"], "a path that nothing open touches needs no repair");
+  assert.deepEqual([...bounded.paths.keys()].sort(), ["p", "q"], "a path that nothing open touches needs no redo");
 });

@@ -387,7 +387,7 @@ test("the next writer finishes a repair that a replayer left unfinished, and rea
   const { batons, incarnation } = replayer.core;
   const seen = await batons.look("f" as FilePath);
   assert(seen);
-  await batons.move(seen, { ...seen, epoch: seen.epoch + 1, owner: incarnation.nextRepair() });
+  await batons.move(seen, { ...seen, epoch: seen.epoch + 1, owner: incarnation.nextRedo() });
   const other = await afterCut(root);
   assert.equal((await other.core.write("f", "three")).record?.changes[0]?.revision, 3);
 });

@@ -3,7 +3,7 @@ import {
   NO_OPERATION,
   type OperationId,
   operationId,
-  repairId,
+  redoId,
 } from "../../../services/model/operation.js";
 import type { FilePath, PathHash } from "../../../services/model/path.js";
 import { pathHash } from "../../../services/model/path.js";
@@ -206,8 +206,8 @@ export class Remains {
     );
   }
 
-  /** What a killed replay leaves: its aborts, and each baton either untouched, taken for the repair, or repaired. */
-  repairPartly({ paths, leftOut }: CommitHistory, choose: () => number): Remains {
+  /** What a killed replay leaves: its aborts, and each baton either untouched, taken for the redo, or redone. */
+  redoPartly({ paths, leftOut }: CommitHistory, choose: () => number): Remains {
     const journal = leftOut.map((operation): Entry => ({ type: "abort", operation }));
     const replayer = {
       id: REPLAYER,
@@ -221,7 +221,7 @@ export class Remains {
     for (const [path, { head, epoch }] of paths) {
       const seen = batons.get(pathHash(path)) as Baton;
       const settled = { ...seen, epoch: Math.max(seen.epoch, epoch) + 1, owner: head, last: head };
-      const taken = { ...settled, owner: repairId(REPLAYER, 1), last: seen.last };
+      const taken = { ...settled, owner: redoId(REPLAYER, 1), last: seen.last };
       batons.set(seen.hash, [seen, taken, settled][choose() % 3] as Baton);
     }
     return new Remains([...this.lives, replayer], batons);

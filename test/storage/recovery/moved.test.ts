@@ -1,4 +1,4 @@
-/** The order in which a replay repairs paths that depend on each other. */
+/** The order in which a replay redoes paths that depend on each other. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";

@@ -111,12 +111,12 @@ test("I8: after Redis is restored from an older state, a replica indexes its own
   cleanup.defer(() => client.disconnect());
   const ready = `safefile:{${core.volumeId}}:ready`;
   const built = (await client.getdel(ready)) ?? "";
-  assert.equal(await core.repair.look(), 0, "what is missing is rebuilt, not repaired");
+  assert.equal(await core.resender.look(), 0, "what is missing is rebuilt, not repaired");
   await client.set(ready, built);
-  assert.equal(await core.repair.look(), 101);
+  assert.equal(await core.resender.look(), 101);
   assert.equal(await core.index.indexedRevision("f0" as FilePath), 3);
   assert.equal(await core.index.indexedRevision("f99" as FilePath), 1);
-  assert.equal(await core.repair.look(), 0, "nothing is left to repair");
+  assert.equal(await core.resender.look(), 0, "nothing is left to repair");
 });
 
 test("a requested rebuild joins one that has just begun (was: waited until the other one's claim expired)", async (t) => {

@@ -242,12 +242,12 @@ test("I3: a late repair changes neither a file written since the replay nor a pa
   const [first, late] = [await found(root), await found(root)];
   await first.replay.runIfNeeded();
   // This replica has read the journals by now and does not read them again.
-  assert.equal(await late.replay.repair("f" as FilePath), false);
+  assert.equal(await late.replay.redo("f" as FilePath), false);
   await first.write("f", "two");
   await writeFile(path.join(root, "unknown"), "outside");
   const before = await batonOf(first, "f");
-  assert.equal(await late.replay.repair("f" as FilePath), false);
-  assert.equal(await late.replay.repair("unknown" as FilePath), false);
+  assert.equal(await late.replay.redo("f" as FilePath), false);
+  assert.equal(await late.replay.redo("unknown" as FilePath), false);
   assert.deepEqual(await batonOf(first, "f"), before);
   assert.deepEqual([await read(root, "f"), await read(root, "unknown")], ["two", "outside"]);
 });
@@ -312,11 +312,11 @@ test("I7: a replay makes lost batons and .born files again, exactly once, even i
         // For "helped", another replayer moves the .born file first and makes the baton. For "raced", it makes one
         // right after this replica has moved the file.
         if (is("helped")) {
-          await other.replay.repair("helped" as FilePath);
+          await other.replay.redo("helped" as FilePath);
           for (const file of await batonNames(root, "helped")) if (file.endsWith(".born")) await rm(file);
         }
         await real.rename(source, target);
-        if (is("raced")) await other.replay.repair("raced" as FilePath);
+        if (is("raced")) await other.replay.redo("raced" as FilePath);
       },
     },
   });

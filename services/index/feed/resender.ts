@@ -3,18 +3,18 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Index } from "../redis/index.js";
 import type { Tails } from "./tails.js";
 
-/** The part of the announcer that a repair uses. */
+/** The part of the announcer that this uses. */
 export interface Teller {
   forgotten(): Promise<number | undefined>;
   remembered(confirm: () => Promise<boolean>): Promise<void>;
 }
 
 /**
- * Repairs the index after Redis went back in time: it restarted or failed over without the last writes, and still looks complete. Each
+ * Sends again what Redis lost when it went back in time: it restarted or failed over without the last writes, and still looks complete. Each
  * replica indexes its own journal again, from the watermark that is left. Any of them does it for ended incarnations
  * (I8).
  */
-export class Repair {
+export class Resender {
   /** The connection to Redis over which the ended incarnations were last looked at. A start does it for the first. */
   private checkedOver = 1;
 

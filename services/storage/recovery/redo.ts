@@ -1,5 +1,5 @@
 import { type Content, sameBytes } from "../../model/content.js";
-import { isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
@@ -18,10 +18,10 @@ import type { PathHistory } from "./history.js";
 import { Live } from "./live.js";
 import { SharedSync } from "./shared-sync.js";
 
-const REPAIR_ATTEMPTS_MAX = 1000;
+const REDO_ATTEMPTS_MAX = 1000;
 
 /** One attempt to make a path what its head left. */
-interface Repair {
+interface PathRedo {
   readonly path: FilePath;
   readonly known: PathHistory;
   /** What the head left at the path. */
@@ -29,11 +29,11 @@ interface Repair {
   readonly seen: Baton;
 }
 
-/** Repairs single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
-export class Repairs {
+/** Redoes single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
+export class Redo {
   private readonly synced: SharedSync;
   private readonly live: Live;
-  /** The error of a full or read-only volume, after which paths are only compared; undefined while repairs go on. */
+  /** The error of a full or read-only volume, after which paths are only compared; undefined while redos go on. */
   obstacle: unknown;
 
   constructor(
@@ -49,28 +49,28 @@ export class Repairs {
   }
 
   /**
-   * Leaves the baton to an unfinished repair, which the next operation on the path has to repeat before it begins. The
+   * Leaves the baton to an unfinished redo, which the next operation on the path has to repeat before it begins. The
    * baton names the head meanwhile, so that reads find that revision.
    */
   async putOff(path: FilePath, { epoch, head: last }: PathHistory): Promise<void> {
-    for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
       if (!seen || (await this.isFromAfterPowerCut(seen))) return;
       const isDone =
-        isRepair(seen.owner) && !isFinished(seen) && !isWaiting(seen)
+        isRedo(seen.owner) && !isFinished(seen) && !isWaiting(seen)
           ? seen.last === last || (await this.batons.move(seen, { ...seen, last }))
-          : await this.take(path, seen, { owner: this.incarnation.nextRepair(), last, aboveEpoch: epoch });
+          : await this.take(path, seen, { owner: this.incarnation.nextRedo(), last, aboveEpoch: epoch });
       if (isDone) return;
     }
   }
 
   /**
    * Makes live file and baton of `path` those of its head. True if the live file was another one. `leftOf` tells what
-   * the head left at the path; undefined for a path without one. Throws `obstacle` in the place of a repair.
+   * the head left at the path; undefined for a path without one. Throws `obstacle` in the place of a redo.
    */
-  async repair(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
+  async redo(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
     const hash = pathHash(path);
-    for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
+    for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
       if (!seen) {
         if (this.obstacle) throw this.obstacle;
@@ -86,36 +86,36 @@ export class Repairs {
       const isBatonRight = isFinished(seen) && seen.last === operation && seen.epoch >= known.epoch;
       if (isLive && isBatonRight) return false;
       if (this.obstacle) throw this.obstacle;
-      // Another replica that repairs this path must be fenced before the baton is moved, or it could publish later.
+      // Another replica that redoes this path must be fenced before the baton is moved, or it could publish later.
       if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
       const isDone = isLive
         ? this.take(path, seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
-        : this.repairUnder({ path, known, left, seen });
+        : this.redoUnder({ path, known, left, seen });
       if (await isDone) return !isLive;
     }
-    throw new Error(`the baton of ${hash} moved away ${REPAIR_ATTEMPTS_MAX} times during its repair`);
+    throw new Error(`the baton of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
   }
 
-  /** One attempt; false if another replica has moved the baton or fenced this repair. */
-  private async repairUnder(repair: Repair): Promise<boolean> {
-    const operation = this.incarnation.nextRepair();
+  /** One attempt; false if another replica has moved the baton or fenced this redo. */
+  private async redoUnder(redo: PathRedo): Promise<boolean> {
+    const operation = this.incarnation.nextRedo();
     try {
-      return await this.repairBy(operation, repair);
+      return await this.redoBy(operation, redo);
     } catch (error) {
       await this.discard(operation).catch(() => undefined);
       throw error;
     }
   }
 
-  /** Removes what a failed repair had staged: on a full volume others need the room. What it took away stays. */
+  /** Removes what a failed redo had staged: on a full volume others need the room. What it took away stays. */
   private async discard(operation: OperationId): Promise<void> {
     const staged = stagedName(operation);
     const taken = await this.volume.stat(this.volume.control(`${staged}/${DELETED}`)).catch(() => undefined);
     if (!taken) await removeTree(this.volume, staged);
   }
 
-  private async repairBy(operation: OperationId, repair: Repair): Promise<boolean> {
-    const { path, known, left, seen } = repair;
+  private async redoBy(operation: OperationId, redo: PathRedo): Promise<boolean> {
+    const { path, known, left, seen } = redo;
     if (left.content) {
       await this.fill(this.volume.control(stagedName(operation)), path, known.head);
       await this.synced.sync();
@@ -126,12 +126,12 @@ export class Repairs {
       return false;
     }
     const step = left.content ? this.publish : left.kind === "MAKE_DIRECTORY" ? this.make : this.remove;
-    if (!(await step.call(this, repair, operation))) return false;
+    if (!(await step.call(this, redo, operation))) return false;
     return await this.batons.move(taken, { ...taken, owner: known.head, last: known.head });
   }
 
-  /** Publishes the staged copy of the head's content, which is durable. False if a rival has fenced this repair. */
-  private async publish({ path, known }: Repair, operation: OperationId): Promise<boolean> {
+  /** Publishes the staged copy of the head's content, which is durable. False if a rival has fenced this redo. */
+  private async publish({ path, known }: PathRedo, operation: OperationId): Promise<boolean> {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
@@ -180,7 +180,7 @@ export class Repairs {
     return { live, stat: await this.volume.stat(live) };
   }
 
-  private async make({ path, known, left }: Repair, operation: OperationId): Promise<boolean> {
+  private async make({ path, known, left }: PathRedo, operation: OperationId): Promise<boolean> {
     const { live, stat } = await this.findWithParents(path);
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
@@ -202,7 +202,7 @@ export class Repairs {
     return made;
   }
 
-  private async remove({ path, known, left }: Repair, operation: OperationId): Promise<boolean> {
+  private async remove({ path, known, left }: PathRedo, operation: OperationId): Promise<boolean> {
     const found = await unless(["ENOENT"], this.volume.find(path));
     if (found) {
       await using held = found.live;
@@ -211,14 +211,14 @@ export class Repairs {
       if (!(await this.takeAway(held, gone))) return false;
       if (left.kind === "REMOVE_DIRECTORY")
         await succeeded(this.volume.removeDirectory(gone), ["ENOENT", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
-      // Another program has put something into it after the look, which is not for a repair to remove.
+      // Another program has put something into it after the look, which is not for a redo to remove.
       if ((await this.volume.stat(gone))?.type === "directory") await this.live.keepFound(operation, gone);
     }
     await removeTree(this.volume, stagedName(operation));
     return true;
   }
 
-  /** False if it is still there: then a rival has fenced this repair. */
+  /** False if it is still there: then a rival has fenced this redo. */
   private async takeAway(held: Name, gone: Name): Promise<boolean> {
     try {
       return (await succeeded(this.volume.rename(held, gone), ["ENOENT"])) || !(await this.volume.stat(held));
@@ -233,10 +233,10 @@ export class Repairs {
     }
   }
 
-  /** Whether an operation from after the power cut has the baton. It found the path repaired, or it had not begun. */
+  /** Whether an operation from after the power cut has the baton. It found the path redone, or it had not begun. */
   private async isFromAfterPowerCut({ owner, last }: Baton): Promise<boolean> {
     for (const operation of [owner, last]) {
-      if (operation === NO_OPERATION || isRepair(operation)) continue;
+      if (operation === NO_OPERATION || isRedo(operation)) continue;
       if (await this.boots.isCurrent(partsOf(operation).incarnation)) return true;
     }
     return false;
