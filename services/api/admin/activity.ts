@@ -1,7 +1,7 @@
 /** Turns figures into the messages of a report. */
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "#gen/admin_service_pb.js";
-import { Durations, type Figures, type Group } from "../../monitoring/telemetry/figures.js";
+import { Durations, type Figures, type Family } from "../../monitoring/telemetry/figures.js";
 
 const shareOf = (part: number, whole: number): number | undefined => (whole > 0 ? part / whole : undefined);
 
@@ -28,22 +28,22 @@ export function toActivity(figures: Figures): v1.Activity {
 }
 
 /** One summary for each RPC or kind of operation, the most frequent first. */
-export const toMembers = (figures: Figures, group: Group): v1.ResultSummary[] =>
+export const toMembers = (figures: Figures, family: Family): v1.ResultSummary[] =>
   figures
-    .members(group)
+    .members(family)
     .sort(([, left], [, right]) => right.count - left.count)
-    .map(([name]) => toResults(figures, group, name));
+    .map(([name]) => toResults(figures, family, name));
 
-/** The results of the member `name` of a group, or of all its members. */
-function toResults(figures: Figures, group: Group, name = ""): v1.ResultSummary {
+/** The results of the member `name` of a family, or of all its members. */
+function toResults(figures: Figures, family: Family, name = ""): v1.ResultSummary {
   const durations = new Durations();
-  for (const [member, each] of figures.members(group))
+  for (const [member, each] of figures.members(family))
     if (name === "" || member === name) durations.merge(each.toJSON());
   const counts = { rejected: 0, failed: 0 };
   const reasons: Record<string, bigint> = {};
   for (const [key, count] of figures.sums) {
-    const [ofGroup, member, result, reason = ""] = key.split(" ");
-    if (ofGroup !== group || (name !== "" && member !== name)) continue;
+    const [ofFamily, member, result, reason = ""] = key.split(" ");
+    if (ofFamily !== family || (name !== "" && member !== name)) continue;
     counts[result === "rejected" ? "rejected" : "failed"] += count;
     reasons[reason] = (reasons[reason] ?? 0n) + BigInt(count);
   }

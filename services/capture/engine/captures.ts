@@ -11,7 +11,7 @@ import type { Difference } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item, typeOfHead } from "./item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary } from "./outcome.js";
-import { groupsOf } from "./pairing.js";
+import { tripsOf } from "./pairing.js";
 import { freeBytesOf, noRoom } from "./room.js";
 import { CaptureRun } from "./run.js";
 import { Tidings } from "./tidings.js";
@@ -74,7 +74,7 @@ export class Captures {
       await comparison.confirm(items, examining);
       return items;
     };
-    for await (const items of examined(groupsOf(dependencies, comparison.scanner, scope), examine))
+    for await (const items of examined(tripsOf(dependencies, comparison.scanner, scope), examine))
       for (const item of items) {
         if (!scope.withUnchanged && (item.verdict === "same" || item.verdict === "touched")) continue;
         const found = differenceOf(item);
@@ -88,7 +88,7 @@ export class Captures {
     let [entries, sizeBytes] = [0, 0];
     // An upgrade would come between this walk and the capture, and move the heads.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
-    for await (const items of groupsOf(dependencies, comparison.scanner, scope)) {
+    for await (const items of tripsOf(dependencies, comparison.scanner, scope)) {
       const open = items.filter(({ verdict }) => verdict === "open");
       await comparison.readHeads(open);
       for (const { head, walked } of open.filter(({ verdict }) => verdict === "open")) {

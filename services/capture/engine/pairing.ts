@@ -13,7 +13,7 @@ import { type Item, isProven, typeOfHead } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 import { type Passed, Walk, type Walked } from "./walk.js";
 
-/** A group is one trip to the scanner. It ends at the first of these limits. */
+/** The paths of one trip to the scanner. A trip ends at the first of these limits. */
 const ITEMS_MAX = 4096;
 const OPEN_MAX = 256;
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -26,8 +26,8 @@ interface Known {
   readonly isHot: boolean;
 }
 
-/** Yields the paths of a scope that exist or have a history, in groups. What is "open" needs a look. */
-export async function* groupsOf(
+/** Yields the paths of a scope that exist or have a history, in trips. What is "open" needs a look. */
+export async function* tripsOf(
   dependencies: CaptureDependencies,
   scanner: Scanner,
   { tree, exclude = [], after = "", signal }: CaptureScope,
@@ -38,43 +38,43 @@ export async function* groupsOf(
   const heads = knownOf(dependencies, tree, after);
   let known = (await heads.next()).value;
   const top = await topOf(dependencies, scanner, tree, known !== undefined || after !== "");
-  const group = new Group();
+  const trip = new Trip();
   const add = async (item: Item): Promise<void> => {
-    if (item.leftOut || (await globs.selects(item.path))) group.add(item);
+    if (item.leftOut || (await globs.selects(item.path))) trip.add(item);
   };
   for await (const run of ended(new Walk(scanner, globs, after).of(tree, top))) {
     for (const each of run) {
       for (; known && known.key < each.key; known = (await heads.next()).value) {
         if (known.isHot || typeOfHead(known.head)) await add(itemOf(known, undefined, known));
-        if (group.isFull) yield group.take();
+        if (trip.isFull) yield trip.take();
         await throttle.spend(0);
       }
       if ("path" in each) {
         const own = known?.key === each.key ? known : undefined;
         if (own) known = (await heads.next()).value;
-        if (exclude.length === 0) group.add(itemOf(each, each, own));
+        if (exclude.length === 0) trip.add(itemOf(each, each, own));
         else await add(itemOf(each, each, own));
       } else {
         // What lies in a directory that could not be listed is not deleted.
         if (each.key === "" || each.key.endsWith("/"))
           while (known?.key.startsWith(each.key)) known = (await heads.next()).value;
-        if (each.leftOut) group.add(passedOver(each));
+        if (each.leftOut) trip.add(passedOver(each));
       }
-      if (group.isFull) yield group.take();
+      if (trip.isFull) yield trip.take();
     }
     await throttle.spend(0);
   }
-  yield group.take();
+  yield trip.take();
 }
 
-/** Takes the items out of the list, and yields them in groups. The last one may be empty. */
-export async function* regrouped(items: Item[]): AsyncGenerator<Item[]> {
-  const group = new Group();
+/** Takes the items out of the list, and yields them in trips. The last one may be empty. */
+export async function* inTrips(items: Item[]): AsyncGenerator<Item[]> {
+  const trip = new Trip();
   for (items.reverse(); items.length > 0; ) {
-    group.add(items.pop()!);
-    if (group.isFull) yield group.take();
+    trip.add(items.pop()!);
+    if (trip.isFull) yield trip.take();
   }
-  yield group.take();
+  yield trip.take();
 }
 
 /** Adds a last entry behind all paths, which brings out the heads that are left. */
@@ -103,10 +103,10 @@ const passedOver = ({ key, leftOut }: Passed): Item => ({
 const bytesOf = ({ verdict, walked }: Item): number =>
   verdict === "open" ? Math.min(LOOK_BYTES_MAX, walked?.stat?.sizeBytes ?? 0) : 0;
 
-/** The most that the look at a group brings. */
+/** The most that the look at a trip brings. */
 export const lookBytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + bytesOf(item), 0);
 
-class Group {
+class Trip {
   private items: Item[] = [];
   private open = 0;
   private sizeBytes = 0;

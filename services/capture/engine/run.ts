@@ -10,7 +10,7 @@ import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
 import { Offering } from "./offering.js";
 import type { CaptureRequest, CaptureSummary } from "./outcome.js";
-import { groupsOf, lookBytesOf, regrouped } from "./pairing.js";
+import { tripsOf, lookBytesOf, inTrips } from "./pairing.js";
 import { assertRoom } from "./room.js";
 import type { Tidings } from "./tidings.js";
 
@@ -61,15 +61,15 @@ export class CaptureRun {
     };
     const { found } = request;
     this.counts.unchanged = found?.unchanged ?? 0;
-    const groups = examined(
-      found ? regrouped(found.items) : groupsOf(dependencies, comparison.scanner, request),
+    const trips = examined(
+      found ? inTrips(found.items) : tripsOf(dependencies, comparison.scanner, request),
       examine,
       lookBytesOf,
     );
     let batch: Batch | undefined;
     let committing: Promise<void> = Promise.resolve();
     try {
-      for await (const { items, erasures } of groups) {
+      for await (const { items, erasures } of trips) {
         using _bytes = bytesOf(items);
         for (const item of items) {
           batch ??= new Batch(archive.packs.work, erasures);

@@ -29,18 +29,18 @@ export class DueRewrites {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
     const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
-    const groups = mergesOf(packs.filter(isTended), isEager, await steps.mergeBytesMax());
-    const merged = new Set(groups.flat());
+    const sets = mergesOf(packs.filter(isTended), isEager, await steps.mergeBytesMax());
+    const merged = new Set(sets.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
       if ((isEager && tally && !mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally))))
-        groups.push([pack]);
+        sets.push([pack]);
     }
     const expiredIn = (pack: ListedPack): Tally | undefined => plan?.tallyOf(pack);
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (steps.isTight)
-      return groups.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
-    return groups;
+      return sets.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
+    return sets;
   }
 
   /** Whether a pack alone is worth the copying in the background. */

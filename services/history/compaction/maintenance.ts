@@ -229,10 +229,10 @@ export class Maintenance {
     const first = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
     if (first.packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
-    const groups = await this.due.of(first, plan, isEager);
+    const sets = await this.due.of(first, plan, isEager);
     const failures: unknown[] = [];
-    for (const group of groups) {
-      const sources = this.latest(group);
+    for (const set of sets) {
+      const sources = this.latest(set);
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
@@ -242,11 +242,11 @@ export class Maintenance {
           );
         } catch (error) {
           if (error instanceof PackDamagedError || error instanceof PackMissingError) {
-            // The group needs a pack that is beyond help, and waits for its backup.
+            // The set needs a pack that is beyond help, and waits for its backup.
             if (this.mended.has(error.pack)) return;
             const own = sources.find(({ name }) => name === error.pack);
             await this.mend(error, !own || plan?.tallyOf(own) !== undefined);
-            // The other packs of the group still have their turn.
+            // The other packs of the set still have their turn.
             throw new OvertakenError();
           }
           if (!this.steps.isTight || !isFull(error)) throw error;
@@ -267,14 +267,14 @@ export class Maintenance {
   /** `waiting` are the packs whose rewrites wait for this one. */
   private async replace(
     first: Manifest,
-    group: ListedPack[],
+    set: ListedPack[],
     plan: RetentionPlan | undefined,
     isEager: boolean,
     waiting: readonly ListedPack[] = [],
   ): Promise<void> {
     const { dependencies, nowMs, throttle } = this;
     const { isTight } = this.steps;
-    const all = plan && group.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, group) : [];
+    const all = plan && set.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, set) : [];
     const { lending, heirs } = await expiredLoans(dependencies.archive.packs, first, all);
     // The bytes of a lender only move to its heir. That makes no pack worth the copying, and needs room.
     const tallyOf = (each: Expired): Tally =>
@@ -283,16 +283,16 @@ export class Maintenance {
         : { changes: 1, sizeBytes: each.sizeBytes, atMs: nowMs };
     const expired = isTight ? all.filter((each) => !lending.has(each)) : all;
     const deferred = isTight ? sumOf([...lending].map(tallyOf)) : undefined;
-    const [pack, another] = group as [ListedPack, ListedPack?];
+    const [pack, another] = set as [ListedPack, ListedPack?];
     const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact)))
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
-    const begun = [...waiting, ...group];
+    const begun = [...waiting, ...set];
     for (const heir of isTight ? [] : this.latestOf(heirs))
       if (plan?.tallyOf(heir) && !this.latest(begun).some(({ name }) => name === heir.name))
         await this.replace(await this.manifest(), [heir], plan, true, begun);
-    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.latest(group)];
+    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.latest(set)];
     const gathers = await this.steps.mayGather(sources);
     const wanted = { sources, expired, deferred, plan, gathers, throttle, nowMs };
     const { bytesFreed, written, replaced } = await rewrite(dependencies, manifest, wanted);

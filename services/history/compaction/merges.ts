@@ -12,9 +12,9 @@ const SMALL_BYTES = 256 * 1024;
 const tierOf = ({ sizeBytes }: ListedPack): number =>
   Math.ceil(Math.log(Math.max(1, sizeBytes / SMALL_BYTES)) / Math.log(FAN_IN));
 
-/** The groups of packs that are due for merging; with `isEager`, all that fit together. */
+/** The sets of packs that are due for merging; with `isEager`, all that fit together. */
 export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMax = Infinity): ListedPack[][] {
-  const groups: ListedPack[][] = [];
+  const sets: ListedPack[][] = [];
   const entriesMax = isEager ? ENTRIES_MAX : DUE_ENTRIES_MAX;
   for (const tier of Map.groupBy(packs, (pack) => (isEager ? 0 : tierOf(pack))).values()) {
     if (!isEager && tier.length < FAN_IN) continue;
@@ -24,14 +24,14 @@ export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMa
       const own = Math.max(pack.changes, pack.receipts);
       const ownBytes = pack.sizeBytes + (pack.looseBytes ?? 0);
       if (entries + own > entriesMax || sizeBytes + ownBytes > Math.min(SIZE_BYTES_MAX, bytesMax)) {
-        groups.push([]);
+        sets.push([]);
         entries = 0;
         sizeBytes = 0;
       }
-      groups.at(-1)?.push(pack);
+      sets.at(-1)?.push(pack);
       entries += own;
       sizeBytes += ownBytes;
     }
   }
-  return groups.filter((group) => group.length > 1);
+  return sets.filter((set) => set.length > 1);
 }

@@ -96,12 +96,12 @@ export class BlockWriter {
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
   }
 
-  /** Neighbours go into different groups where there are several, since one damage often takes both. */
+  /** Neighbours go into different stripes where there are several, since one damage often takes both. */
   private async addParity(): Promise<void> {
     const count = Math.ceil(this.guarded.length / PARITY_BLOCKS_MAX);
-    for (const group of Map.groupBy(this.guarded.splice(0), (_, at) => at % count).values()) {
-      for (const { block } of group) block.parity = this.blocks.length;
-      await this.add(BlockKind.parity, xorOf(group.map(({ stored }) => stored)), NO_KEYS);
+    for (const stripe of Map.groupBy(this.guarded.splice(0), (_, at) => at % count).values()) {
+      for (const { block } of stripe) block.parity = this.blocks.length;
+      await this.add(BlockKind.parity, xorOf(stripe.map(({ stored }) => stored)), NO_KEYS);
     }
   }
 

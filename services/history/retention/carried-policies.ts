@@ -64,21 +64,21 @@ class PolicyTable {
 
   /** Replaces carried policies by one of a directory above them, which keeps what any of them keeps. The deepest go first. */
   narrowedTo(carriedMax: number): Policy[] {
-    const groups = new Map<string, string[]>();
+    const byTree = new Map<string, string[]>();
     let carried = 0;
     for (const { path } of [...this.byPath.values()].filter(isCarried)) {
       carried += 1;
       for (const tree of treesAbove(path)) {
-        if (!groups.get(tree)?.push(path)) groups.set(tree, [path]);
+        if (!byTree.get(tree)?.push(path)) byTree.set(tree, [path]);
         const there = this.byPath.get(tree);
         if (there && !isCarried(there)) break;
       }
     }
     const depthOf = (tree: string): number => treesAbove(tree).length;
-    const sorted = [...groups].sort(([a, few], [b, many]) => depthOf(b) - depthOf(a) || many.length - few.length);
+    const sorted = [...byTree].sort(([a, few], [b, many]) => depthOf(b) - depthOf(a) || many.length - few.length);
     for (const [tree] of carried > carriedMax ? sorted : []) {
       if (carried <= carriedMax) break;
-      const below = (groups.get(tree) ?? []).flatMap((path) => this.byPath.get(path) ?? []);
+      const below = (byTree.get(tree) ?? []).flatMap((path) => this.byPath.get(path) ?? []);
       if (below.length < 2) continue;
       const there = this.byPath.get(tree);
       const rules = below.reduce((union, each) => unionOf(each, union), unionOf(below[0]!, this.at(tree)));
@@ -87,7 +87,7 @@ class PolicyTable {
       carried += Number(!there || !isCarried(there)) - below.length;
       if (!there)
         for (const above of treesAbove(tree))
-          if (groups.get(above)?.includes(below[0]!.path)) groups.get(above)!.push(tree);
+          if (byTree.get(above)?.includes(below[0]!.path)) byTree.get(above)!.push(tree);
     }
     return [...this.byPath.values()];
   }

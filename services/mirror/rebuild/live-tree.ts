@@ -16,8 +16,8 @@ import type { Plan } from "./plan.js";
 import type { Progress, RebuildReport } from "./report.js";
 
 /** One job of a thread. A larger file travels in parts of this size. */
-const GROUP_BYTES = 2 * 1024 * 1024;
-const GROUP_STEPS_MAX = 256;
+const TRIP_BYTES = 2 * 1024 * 1024;
+const TRIP_STEPS_MAX = 256;
 
 interface PackedFile {
   readonly path: FilePath;
@@ -29,7 +29,7 @@ interface PackedFile {
 /** The files of one pack on their way. */
 interface Share {
   readonly pack: string;
-  groups: number;
+  trips: number;
   unowned: number;
   hasLosses: boolean;
 }
@@ -95,7 +95,7 @@ export class LiveTree {
   /** Returns how many steps have succeeded. */
   private async inOrder(steps: readonly FillStep[]): Promise<number> {
     let done = 0;
-    for await (const some of batchesOf(steps, GROUP_STEPS_MAX)) done += some.length - (await this.take(some)).size;
+    for await (const some of batchesOf(steps, TRIP_STEPS_MAX)) done += some.length - (await this.take(some)).size;
     return done;
   }
 
@@ -116,17 +116,17 @@ export class LiveTree {
 
   private async writeFiles(): Promise<void> {
     // All lanes draw from one generator. A lane that fails closes it, which ends the others.
-    const groups = this.groups();
+    const trips = this.trips();
     const lane = async (): Promise<void> => {
-      for await (const { share, files } of groups) {
+      for await (const { share, files } of trips) {
         const [first] = files as [PackedFile];
         const done = await (isLarge(first) ? this.writeLarge(first, share) : this.writeSmall(files, share));
         this.count(done);
         this.progress.done += files.length;
-        if (--share.groups === 0 && !share.hasLosses) this.parts.onWritten(share.pack, share.unowned);
+        if (--share.trips === 0 && !share.hasLosses) this.parts.onWritten(share.pack, share.unowned);
       }
     };
-    // Two more than threads, so that the next groups are read while those write.
+    // Two more than threads, so that the next trips are read while those write.
     await allOf(Array.from({ length: this.parts.filler.threads + 2 }, lane));
   }
 
@@ -135,14 +135,14 @@ export class LiveTree {
     this.counts.sizeBytes += bytesOf(files);
   }
 
-  private async *groups(): AsyncGenerator<{ share: Share; files: PackedFile[] }> {
+  private async *trips(): AsyncGenerator<{ share: Share; files: PackedFile[] }> {
     for (const pack of this.layouts.manifest.packs) {
       const files = await this.filesIn(pack);
       const unowned = this.parts.written[pack.name];
       if (unowned === undefined) {
-        const groups = groupsOf(files);
-        const share = { pack: pack.name, groups: groups.length, unowned: 0, hasLosses: false };
-        for (const each of groups) yield { share, files: each };
+        const trips = tripsOf(files);
+        const share = { pack: pack.name, trips: trips.length, unowned: 0, hasLosses: false };
+        for (const each of trips) yield { share, files: each };
         continue;
       }
       this.count(files);
@@ -217,7 +217,7 @@ export class LiveTree {
       for await (const part of this.parts.archive.packs.read(content, await this.piecesOf(file))) {
         bytes.push(part);
         end += part.length;
-        if (end < content.sizeBytes && end - offset < GROUP_BYTES) continue;
+        if (end < content.sizeBytes && end - offset < TRIP_BYTES) continue;
         if ((await writing).size > 0) return [];
         const attributes = end === content.sizeBytes ? attributesOf(file) : undefined;
         writing = this.take([{ is: "file", path, offset, bytes, attributes }], share);
@@ -253,29 +253,29 @@ class ContentLostError extends Error {
   }
 }
 
-const isLarge = ({ content }: PackedFile): boolean => content.sizeBytes > GROUP_BYTES;
+const isLarge = ({ content }: PackedFile): boolean => content.sizeBytes > TRIP_BYTES;
 const bytesOf = (files: readonly PackedFile[]): number =>
   files.reduce((sum, { content }) => sum + content.sizeBytes, 0);
 
-/** Sorts files by the place of their bytes, and cuts them into groups. A large file is a group of its own. */
-function groupsOf(files: readonly PackedFile[]): PackedFile[][] {
+/** Sorts files by the place of their bytes, and cuts them into trips. A large file is a trip of its own. */
+function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   const placed = files.map((file) => {
     // A file's last piece is its own more often than its first, which many may share.
     const last = file.body === "lost" || isBorrowed(file.body) ? undefined : file.body.at(-1);
     return { file, block: last?.block ?? -1 };
   });
   placed.sort((left, right) => left.block - right.block || (left.file.path < right.file.path ? -1 : 1));
-  const groups: PackedFile[][] = [];
+  const trips: PackedFile[][] = [];
   let sizeBytes = Number.POSITIVE_INFINITY;
   for (const { file } of placed) {
     sizeBytes += file.content.sizeBytes;
-    if (sizeBytes > GROUP_BYTES || groups.at(-1)!.length === GROUP_STEPS_MAX) {
-      groups.push([]);
+    if (sizeBytes > TRIP_BYTES || trips.at(-1)!.length === TRIP_STEPS_MAX) {
+      trips.push([]);
       sizeBytes = file.content.sizeBytes;
     }
-    groups.at(-1)!.push(file);
+    trips.at(-1)!.push(file);
   }
-  return groups;
+  return trips;
 }
 
 function attributesOf({ content, mtimeNs }: PackedFile): FileAttributes {

@@ -18,7 +18,7 @@ const SEGMENT_MS_MAX = 24 * 3_600_000;
 const SEGMENT_PART = 1 / 16;
 
 /** Entries that follow each other in one segment, and are not durable yet. */
-interface Group {
+interface Batch {
   readonly leaf: string;
   readonly offset: number;
   readonly payloads: Buffer[];
@@ -33,7 +33,7 @@ export class ChainWriter implements AsyncDisposable {
   durableSequence = 0;
   pendingBytes = 0;
   private sha256: string;
-  private readonly groups: Group[] = [];
+  private readonly batches: Batch[] = [];
   private segment = { leaf: "", sizeBytes: 0, untilMs: Number.NEGATIVE_INFINITY, lastMs: 0 };
   private file: { readonly leaf: string; readonly handle: Handle } | undefined;
   private readonly writing = new SingleFlight();
@@ -56,15 +56,15 @@ export class ChainWriter implements AsyncDisposable {
     const payload = encodeEntry(body, timeMs, this.sha256);
     this.sha256 = hashOf(payload);
     this.sequence += 1;
-    const group = this.groupFor(timeMs);
-    group.payloads.push(payload);
-    group.timesMs.push(timeMs);
+    const batch = this.batchFor(timeMs);
+    batch.payloads.push(payload);
+    batch.timesMs.push(timeMs);
     this.segment.sizeBytes += FRAME_HEADER_BYTES + payload.length;
     this.segment.lastMs = timeMs;
     this.pendingBytes += payload.length;
   }
 
-  private groupFor(timeMs: number): Group {
+  private batchFor(timeMs: number): Batch {
     const { auditBytesMax, auditKeepMs } = this.limits;
     const isFull = this.segment.sizeBytes >= Math.min(SEGMENT_BYTES_MAX, auditBytesMax * SEGMENT_PART);
     if (isFull || timeMs >= this.segment.untilMs || timeMs < this.segment.lastMs) {
@@ -72,11 +72,11 @@ export class ChainWriter implements AsyncDisposable {
       this.segment = { leaf: segmentLeaf(this.sequence, timeMs), sizeBytes: 0, untilMs, lastMs: timeMs };
     }
     const { leaf, sizeBytes } = this.segment;
-    const last = this.groups.at(-1);
+    const last = this.batches.at(-1);
     if (last?.leaf === leaf && !last.isClosed) return last;
-    const group = { leaf, offset: sizeBytes, payloads: [], timesMs: [], isClosed: false };
-    this.groups.push(group);
-    return group;
+    const batch = { leaf, offset: sizeBytes, payloads: [], timesMs: [], isClosed: false };
+    this.batches.push(batch);
+    return batch;
   }
 
   /**
@@ -93,39 +93,39 @@ export class ChainWriter implements AsyncDisposable {
   }
 
   private writeNext(): Promise<void> {
-    return this.write(this.groups[0] as Group);
+    return this.write(this.batches[0] as Batch);
   }
 
   /** The reserve stands only behind a new file, so what does not fit into the open segment goes into the next one. */
   private async writeAnywhere(): Promise<void> {
-    const group = this.groups[0] as Group;
-    if (isSpending() && this.file?.leaf === group.leaf) await this.endSegment(group, this.file.handle);
+    const batch = this.batches[0] as Batch;
+    if (isSpending() && this.file?.leaf === batch.leaf) await this.endSegment(batch, this.file.handle);
     await this.writeNext();
   }
 
-  /** Ends the segment behind the last entry of `group` that a failed write has left whole. Readers may have seen those. */
-  private async endSegment(group: Group, handle: Handle): Promise<void> {
+  /** Ends the segment behind the last entry of `batch` that a failed write has left whole. Readers may have seen those. */
+  private async endSegment(batch: Batch, handle: Handle): Promise<void> {
     const { sizeBytes } = await handle.stat();
-    let [count, end] = [0, group.offset];
-    for (const { length } of group.payloads) {
+    let [count, end] = [0, batch.offset];
+    for (const { length } of batch.payloads) {
       if (end + FRAME_HEADER_BYTES + length > sizeBytes) break;
       [count, end] = [count + 1, end + FRAME_HEADER_BYTES + length];
     }
-    const timeMs = group.timesMs[count];
+    const timeMs = batch.timesMs[count];
     if (timeMs === undefined) return;
     await handle.truncate(end);
     await handle.sync();
-    const [old, leaf] = [group.leaf, segmentLeaf(this.durableSequence + count + 1, timeMs)];
+    const [old, leaf] = [batch.leaf, segmentLeaf(this.durableSequence + count + 1, timeMs)];
     const rest = {
-      ...group,
+      ...batch,
       offset: end,
-      payloads: group.payloads.splice(count),
-      timesMs: group.timesMs.splice(count),
+      payloads: batch.payloads.splice(count),
+      timesMs: batch.timesMs.splice(count),
     };
-    const moved = [rest, ...this.groups.splice(1)].map((each) =>
+    const moved = [rest, ...this.batches.splice(1)].map((each) =>
       each.leaf === old ? { ...each, leaf, offset: each.offset - end } : each,
     );
-    this.groups.splice(count > 0 ? 1 : 0, 1, ...moved);
+    this.batches.splice(count > 0 ? 1 : 0, 1, ...moved);
     if (this.segment.leaf === old) this.segment = { ...this.segment, leaf, sizeBytes: this.segment.sizeBytes - end };
     if (count > 0) await this.writeNext();
     await this[Symbol.asyncDispose]();
@@ -138,20 +138,20 @@ export class ChainWriter implements AsyncDisposable {
     await this.flush();
   }
 
-  private async write(group: Group): Promise<void> {
-    group.isClosed = true;
+  private async write(batch: Batch): Promise<void> {
+    batch.isClosed = true;
     const { durableSequence } = this;
     const id = incarnationBytes(incarnationOfChain(this.chain));
-    const frames = group.payloads.flatMap((payload, at) => [
+    const frames = batch.payloads.flatMap((payload, at) => [
       encodeHeader({ type: FrameType.audit, sequence: durableSequence + at + 1, durableSequence, payload }, id),
       payload,
     ]);
-    const handle = this.file?.leaf === group.leaf ? this.file.handle : await this.create(group.leaf);
-    await handle.writeAll([Buffer.concat(frames)], group.offset);
+    const handle = this.file?.leaf === batch.leaf ? this.file.handle : await this.create(batch.leaf);
+    await handle.writeAll([Buffer.concat(frames)], batch.offset);
     await handle.sync();
-    this.groups.shift();
-    this.durableSequence += group.payloads.length;
-    for (const { length } of group.payloads) this.pendingBytes -= length;
+    this.batches.shift();
+    this.durableSequence += batch.payloads.length;
+    for (const { length } of batch.payloads) this.pendingBytes -= length;
   }
 
   private async create(leaf: string): Promise<Handle> {

@@ -54,12 +54,12 @@ export interface StoredFigures {
 }
 
 /** Calls by their RPC, or operations by their kind. */
-export type Group = "call" | "operation";
+export type Family = "call" | "operation";
 type SumName =
-  | `${Group} ${string} ${"rejected" | "failed"} ${string}`
+  | `${Family} ${string} ${"rejected" | "failed"} ${string}`
   | `${"locksContended" | "recoveries" | "recoveriesInDoubt" | "writtenBytes" | "processorMs" | "uptimeMs"}`;
 type PeakName = "memoryBytes" | "eventLoopDelayMs";
-type DurationsName = `${Group} ${string}` | "lockWait" | "lockHold";
+type DurationsName = `${Family} ${string}` | "lockWait" | "lockHold";
 
 /** What happened within some time. Its names are stored on the volume, so they must not change. */
 export class Figures {
@@ -85,10 +85,10 @@ export class Figures {
   }
 
   /** The durations of each RPC, or of each kind of operation. */
-  members(group: Group): [member: string, durations: Durations][] {
+  members(family: Family): [member: string, durations: Durations][] {
     return [...this.durations]
-      .filter(([name]) => name.startsWith(`${group} `))
-      .map(([name, durations]) => [name.slice(group.length + 1), durations]);
+      .filter(([name]) => name.startsWith(`${family} `))
+      .map(([name, durations]) => [name.slice(family.length + 1), durations]);
   }
 
   merge({ sums, peaks, durations }: StoredFigures): this {

@@ -79,7 +79,7 @@ export class JournalReader {
       if (this.span.isOneSegment) return;
       const next = this.volume.control(segmentName(this.incarnation, this.segment + 1));
       if (!(await this.volume.stat(next))) return;
-      // The writer begins a segment only after the last group of this one is durable, so look once more.
+      // The writer begins a segment only after the last batch of this one is durable, so look once more.
       const last = await this.readWindow(windowBytes);
       if (last.length > 0) {
         yield last;
@@ -124,7 +124,7 @@ export class JournalReader {
         if (this.reading === "strict" && !(await this.isTornTail(open, this.offset + at, before)))
           return await this.readWindow(windowBytes); // the writer has completed it meanwhile
         const next = this.reading === "strict" ? undefined : this.behindDamage(bytes, at, before);
-        // The record that vouches for a damaged one follows its whole group, which may be larger than the window.
+        // The record that vouches for a damaged one follows its whole batch, which may be larger than the window.
         const isOpen = this.reading !== "strict" && !next && at === 0 && bytes.length === windowBytes;
         if (isOpen && this.seemsWritten(bytes)) return await this.readWindow(windowBytes * 2);
         this.isBlocked = next !== undefined;
@@ -155,7 +155,7 @@ export class JournalReader {
 
   /**
    * Whether there is only a torn tail at `from`. False if the record due there has been written since the last look;
-   * throws if a later record says that it was durable. Valid records alone prove nothing: of a group that was never
+   * throws if a later record says that it was durable. Valid records alone prove nothing: of a batch that was never
    * flushed, any pages may have reached the disk.
    */
   private async isTornTail(handle: Handle, from: number, sequence: number): Promise<boolean> {
@@ -178,7 +178,7 @@ export class JournalReader {
 
   /**
    * Where records go on behind damage, if a later one says that the record due at `at` was durable. Then so were the others
-   * of its group. So a search for one record is not stopped by damage to another.
+   * of its batch. So a search for one record is not stopped by damage to another.
    */
   private behindDamage(bytes: Buffer, at: number, sequence: number): [at: number, sequence: number] | undefined {
     let first: [at: number, sequence: number] | undefined;

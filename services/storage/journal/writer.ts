@@ -53,15 +53,15 @@ interface Waiting {
  * The write-ahead log of this incarnation. It has one writer, and all records that wait share one fdatasync (group
  * commit): a record that finds no flush under way is flushed at once, and all that come meanwhile share the next flush.
  *
- * Space is zeroed before a group is written. So a full volume shows before any byte of a record is written, and the
- * group is refused cleanly (I11). A file system that writes nothing in place (btrfs, or one with snapshots) may find no
- * room even then: what was written of the group is cut off again. Any other failure may have left records behind, and
+ * Space is zeroed before a batch is written. So a full volume shows before any byte of a record is written, and the
+ * batch is refused cleanly (I11). A file system that writes nothing in place (btrfs, or one with snapshots) may find no
+ * room even then: what was written of the batch is cut off again. Any other failure may have left records behind, and
  * ends this incarnation (I10).
  *
- * A group counts only if the segment still has its name. If not, the segment is first copied from the open file (I19).
+ * A batch counts only if the segment still has its name. If not, the segment is first copied from the open file (I19).
  *
- *     not begun   the volume was full or read-only: there is no file, and each group tries to `begin` one
- *     open        groups are written and flushed
+ *     not begun   the volume was full or read-only: there is no file, and each batch tries to `begin` one
+ *     open        batches are written and flushed
  *     failed      a write, flush or close failed: every append is rejected, and `onFailure` ends the process
  *     closed      `close` has written the end frame: every append is rejected
  */
@@ -71,7 +71,7 @@ export class JournalWriter {
   private failure: unknown;
   private closing = false;
   private sealed = 0;
-  /** Whether the group at hand was to begin a new segment. */
+  /** Whether the batch at hand was to begin a new segment. */
   private isSealing = false;
   private sequence = 0;
   private durableSequence = 0;
@@ -183,29 +183,29 @@ export class JournalWriter {
     await new Promise(setImmediate);
     while (this.waiting.length + this.checks.length > 0) {
       for (const { resolve, reject } of this.checks.splice(0)) await this.rescueIfNameless().then(resolve, reject);
-      let group = this.waiting;
+      let batch = this.waiting;
       this.waiting = [];
       try {
         if (!this.handle) await this.begin();
-        await this.makeRoom(group.filter((each) => each.space === "ordinary"));
+        await this.makeRoom(batch.filter((each) => each.space === "ordinary"));
       } catch (error) {
-        const fitting = await this.fitIntoReserves(group, error);
-        for (const each of group) if (!fitting.includes(each)) each.failed(error);
-        group = fitting;
+        const fitting = await this.fitIntoReserves(batch, error);
+        for (const each of batch) if (!fitting.includes(each)) each.failed(error);
+        batch = fitting;
       }
       try {
-        if (group.length > 0) await this.writeGroup(group);
+        if (batch.length > 0) await this.writeBatch(batch);
       } catch (error) {
-        for (const each of group) each.failed(error);
+        for (const each of batch) each.failed(error);
       }
     }
     this.flushing = undefined;
   }
 
-  /** Makes room for `group` beside the reserve. Throws the volume's error when it is full. */
-  private async makeRoom(group: readonly Waiting[]): Promise<void> {
+  /** Makes room for `batch` beside the reserve. Throws the volume's error when it is full. */
+  private async makeRoom(batch: readonly Waiting[]): Promise<void> {
     if (this.failure) throw this.failure;
-    const sizeBytes = sizeOf(group);
+    const sizeBytes = sizeOf(batch);
     if (sizeBytes === 0) return;
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
     this.isSealing = this.sealed === this.segment && this.offset > 0;
@@ -219,11 +219,11 @@ export class JournalWriter {
     await this.grow(wantedBytes);
   }
 
-  /** The records of `group` that find room although `error` has refused the others. */
-  private async fitIntoReserves(group: readonly Waiting[], error: unknown): Promise<Waiting[]> {
-    const freeing = group.filter((each) => each.isFreeing && (each.space === "ordinary" || !this.handle));
+  /** The records of `batch` that find room although `error` has refused the others. */
+  private async fitIntoReserves(batch: readonly Waiting[], error: unknown): Promise<Waiting[]> {
+    const freeing = batch.filter((each) => each.isFreeing && (each.space === "ordinary" || !this.handle));
     const hasRoom = freeing.length > 0 && isFull(error) && (await this.makeLittleRoom(sizeOf(freeing)));
-    return group.filter((each) => (each.space === "reserve" ? this.handle : hasRoom && each.isFreeing));
+    return batch.filter((each) => (each.space === "reserve" ? this.handle : hasRoom && each.isFreeing));
   }
 
   /** Zeroes only what is needed: in this segment if the volume allows, or else in a new one from its reserve. */
@@ -240,15 +240,15 @@ export class JournalWriter {
     return await done(fromReserve(begin));
   }
 
-  private async writeGroup(group: Waiting[]): Promise<void> {
+  private async writeBatch(batch: Waiting[]): Promise<void> {
     if (this.failure) throw this.failure;
-    await this.grow(sizeOf(group));
+    await this.grow(sizeOf(batch));
     const buffers: Uint8Array[] = [];
     const appended: Appended[] = [];
     let offset = this.offset;
     let sequence = this.sequence;
     let bytes = this.bytes;
-    for (const each of group) {
+    for (const each of batch) {
       sequence += 1;
       const frame = { ...each, sequence, durableSequence: this.durableSequence };
       buffers.push(encodeHeader(frame, this.id), ...piecesOf(each.payload));
@@ -279,11 +279,11 @@ export class JournalWriter {
     this.sequence = sequence;
     this.bytes = bytes;
     this.durableSequence = sequence;
-    for (const [at, each] of group.entries()) each.done(appended[at] as Appended);
+    for (const [at, each] of batch.entries()) each.done(appended[at] as Appended);
   }
 
   /**
-   * Removes what was written of a group that found no room and was not flushed. True when none of its records can be in
+   * Removes what was written of a batch that found no room and was not flushed. True when none of its records can be in
    * the journal, also after a power cut.
    */
   private async takeBack(): Promise<boolean> {
@@ -372,4 +372,4 @@ export class JournalWriter {
   }
 }
 
-const sizeOf = (group: readonly Waiting[]): number => group.reduce((sum, each) => sum + each.sizeBytes, 0);
+const sizeOf = (batch: readonly Waiting[]): number => batch.reduce((sum, each) => sum + each.sizeBytes, 0);

@@ -17,7 +17,7 @@ const sentPrefill = ({ bytes, mode, mtimeNs, owner }: Prefill): SentPrefill => [
   owner?.gid,
 ];
 
-/** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread in groups. */
+/** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread together. */
 export class ThreadLane implements Lane {
   /** Resolves when the thread has its jobs. Without them a replica cannot go on. */
   readonly loaded = loadJobs(new URL("./on-thread.js", import.meta.url));
