@@ -1,3 +1,4 @@
+import type { Emitter } from "../model/emitter.js";
 import type { FilePath } from "../model/path.js";
 import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Checkpointer } from "../storage/checkpoint/checkpointer.js";
@@ -7,12 +8,11 @@ import type { Store } from "../storage/objects/store.js";
 import type { Batons } from "../storage/protocol/batons.js";
 import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
+import type { Waiting } from "../storage/protocol/waiting.js";
 import type { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./store/archive.js";
 import type { TrustedTime } from "./time/trusted-time.js";
-import type { Emitter } from "../model/emitter.js";
-import type { Waiting } from "../storage/protocol/waiting.js";
 
 export interface HistoryLimits {
   readonly compactMs: number;

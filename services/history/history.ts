@@ -4,6 +4,7 @@ import {
   LimitExceededError,
   SnapshotNotFoundError,
 } from "../errors/index.js";
+import { Emitter } from "../model/emitter.js";
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to-2.js";
@@ -33,7 +34,6 @@ import { isCarried } from "./retention/carried-policies.js";
 import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
-import { Emitter } from "../model/emitter.js";
 
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;

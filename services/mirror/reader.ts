@@ -132,7 +132,8 @@ export class MirrorReader {
       const { place, pieces } = segment;
       const { bytes, problem } = await this.segment(segment, signal);
       const isTruncated = pieces.some(({ to }) => to > bytes.length);
-      if (isTruncated) onSkipped?.(place, problem?.message ?? `the piece from byte ${bytes.length} is missing in the mirror`);
+      if (isTruncated)
+        onSkipped?.(place, problem?.message ?? `the piece from byte ${bytes.length} is missing in the mirror`);
       if (bytes.length > 0) yield { place, bytes };
     }
   }

@@ -6,12 +6,12 @@ import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { AuditShipper } from "./audit-shipper.js";
-import { type Shipment, Shipments } from "./shipments.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
 import { isBroken, objectsOf, readOwn } from "./files.js";
 import { Lineage, type Newest } from "./lineage.js";
 import { holds, type Inventory } from "./reader.js";
 import { sealed } from "./sealed.js";
+import { type Shipment, Shipments } from "./shipments.js";
 import {
   encodeState,
   essenceOf,

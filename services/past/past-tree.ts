@@ -8,7 +8,6 @@ import { changeOf } from "../model/record.js";
 import { isCaptured, isWhole } from "../model/snapshot.js";
 import { isLeftOut } from "../read/query/listing.js";
 import { RevisionLostError } from "../read/query/lost.js";
-import { recentPast } from "./recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point, Then } from "../read/query/timeline.js";
@@ -22,6 +21,7 @@ import { FoundDirectories } from "./found-directories.js";
 import { asLink, fileOf, type Held, NOTHING, type SourceRevision } from "./held.js";
 import { stampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
+import { recentPast } from "./recent-past.js";
 import { storedRights } from "./stored-rights.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };

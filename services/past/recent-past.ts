@@ -1,9 +1,9 @@
 import { allOf } from "../model/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
-import type { Head } from "../storage/protocol/heads.js";
 import { type Revisions, revisionsOf } from "../read/query/revisions.js";
 import { isPossible, type Point, type Then } from "../read/query/timeline.js";
+import type { Head } from "../storage/protocol/heads.js";
 
 /** How many changes it goes back. For more, the index spares `Timeline` the walk from record to record. */
 const CHANGES_MAX = 4;

@@ -1,8 +1,8 @@
 import type { Logger } from "pino";
 import { CaptureJobs } from "../capture/capture-jobs.js";
+import { DueCaptures } from "../capture/due-captures.js";
 import { CAPTURES } from "../capture/job.js";
 import { ScheduleStore } from "../capture/schedule-store.js";
-import { DueCaptures } from "../capture/due-captures.js";
 import { Status } from "../capture/status.js";
 import type { Config } from "../config/config.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";

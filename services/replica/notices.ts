@@ -2,6 +2,7 @@ import { redisFailureIn, SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import type { Rebuilt } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
+import { Emitter } from "../model/emitter.js";
 import type { Operation } from "../model/operation-request.js";
 import type { Receipt, StageName } from "../model/receipt.js";
 import { andMore } from "../monitoring/incidents/incident.js";
@@ -12,7 +13,6 @@ import { DoubtError } from "../storage/protocol/found.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
-import { Emitter } from "../model/emitter.js";
 
 /** How many damaged contents this replica remembers, to report each once. Beyond that it reports no more. */
 const DAMAGES_MAX = 1_000;

@@ -16,9 +16,9 @@ import { FormatError, UnfinishedRebuildError } from "../storage/protocol/format.
 import { isDamage } from "../storage/protocol/heads.js";
 import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { findForeignControl } from "../volume/control-owner.js";
+import { isDenied } from "../volume/denied.js";
 import { CONTROL } from "../volume/root.js";
 import { VolumeRefusedError } from "../volume/volume.js";
-import { isDenied } from "../volume/denied.js";
 
 export interface Refusal {
   /** The line of the log. */

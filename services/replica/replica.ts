@@ -1,4 +1,3 @@
-import { handOver } from "./hand-over.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { Drained } from "../api/admin/dependencies.js";
@@ -21,6 +20,7 @@ import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { orFromReserve } from "../volume/spending.js";
 import { assemble, type Components } from "./assembly.js";
+import { handOver } from "./hand-over.js";
 import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
 import { Upkeep } from "./upkeep.js";
@@ -214,7 +214,9 @@ export class Replica implements ReplicaState {
     await this.timetable.begin("recovered");
     this.takesChanges = true;
     // The periodic note reports a failure.
-    engine.leases.woken.subscribe(() => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined));
+    engine.leases.woken.subscribe(
+      () => this.draining.signal.aborted || engine.history.barrier.note().catch(() => undefined),
+    );
     await this.timetable.begin("serving");
     if (mirror) this.ending.push(mirror.closeAt(this.draining.signal));
   }

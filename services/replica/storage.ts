@@ -21,9 +21,9 @@ import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import { openLane } from "../storage/protocol/lane/lane.js";
 import type { IndexedHead } from "../storage/protocol/lost-changes.js";
+import { Waiting } from "../storage/protocol/waiting.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { codeOf, type Volume } from "../volume/volume.js";
-import { Waiting } from "../storage/protocol/waiting.js";
 
 /** How many damages are remembered, so that each is reported once. */
 const DAMAGES_MAX = 10_000;

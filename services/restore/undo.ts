@@ -17,7 +17,7 @@ import type { Job } from "./job.js";
 import { TreeLayout } from "./layout.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, type RestorePlan, type Step, stateOf } from "./step.js";
-import { type UndoRevision, UndoHistory } from "./undo-history.js";
+import { UndoHistory, type UndoRevision } from "./undo-history.js";
 import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
 
 /** A move that stays can be in the way of another. After that many passes, a new name still waits for its old one. */

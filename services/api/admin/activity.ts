@@ -1,7 +1,7 @@
 /** Turns figures into the messages of a report. */
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "#gen/admin_service_pb.js";
-import { Durations, type Figures, type Family } from "../../monitoring/telemetry/figures.js";
+import { Durations, type Family, type Figures } from "../../monitoring/telemetry/figures.js";
 
 const shareOf = (part: number, whole: number): number | undefined => (whole > 0 ? part / whole : undefined);
 

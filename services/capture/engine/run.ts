@@ -10,7 +10,7 @@ import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
 import { Offering } from "./offering.js";
 import type { CaptureRequest, CaptureSummary } from "./outcome.js";
-import { tripsOf, lookBytesOf, inTrips } from "./pairing.js";
+import { inTrips, lookBytesOf, tripsOf } from "./pairing.js";
 import { assertRoom } from "./room.js";
 import type { Tidings } from "./tidings.js";
 

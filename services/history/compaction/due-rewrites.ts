@@ -38,8 +38,7 @@ export class DueRewrites {
     }
     const expiredIn = (pack: ListedPack): Tally | undefined => plan?.tallyOf(pack);
     // Each rewrite makes room for the next, so those that keep the least come first.
-    if (steps.isTight)
-      return sets.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
+    if (steps.isTight) return sets.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
     return sets;
   }
 

@@ -5,7 +5,7 @@ import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
 import { isFull } from "../../volume/spending.js";
 import { DurabilityError } from "../../volume/volume.js";
-import type { PackWanted, HistoryDependencies } from "../dependencies.js";
+import type { HistoryDependencies, PackWanted } from "../dependencies.js";
 import { expiredLoans } from "../loans/expired-loans.js";
 import { forgetsAny } from "../manifest/deleted.js";
 import { withoutExpired } from "../manifest/keeping.js";
@@ -27,6 +27,7 @@ import { Erasing } from "./erasing.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
 import { liveCopyOf } from "./salvage.js";
 import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
+import { Successors } from "./successors.js";
 import { Sweep } from "./sweep.js";
 
 const ATTEMPTS_MAX = 20;
@@ -48,8 +49,7 @@ export class Maintenance {
   /** The damaged packs that this run has tried to write anew. */
   private readonly mended = new Set<string>();
   private hasBuilt = false;
-  /** By name: what has become of the packs that were written anew out of turn, because they borrow from another. */
-  private readonly successors = new Map<string, ListedPack>();
+  private readonly successors = new Successors();
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -232,7 +232,7 @@ export class Maintenance {
     const sets = await this.due.of(first, plan, isEager);
     const failures: unknown[] = [];
     for (const set of sets) {
-      const sources = this.latest(set);
+      const sources = this.successors.latest(set);
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
@@ -289,10 +289,10 @@ export class Maintenance {
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
     const begun = [...waiting, ...set];
-    for (const heir of isTight ? [] : this.latestOf(heirs))
-      if (plan?.tallyOf(heir) && !this.latest(begun).some(({ name }) => name === heir.name))
+    for (const heir of isTight ? [] : this.successors.latestOf(heirs))
+      if (plan?.tallyOf(heir) && !this.successors.latest(begun).some(({ name }) => name === heir.name))
         await this.replace(await this.manifest(), [heir], plan, true, begun);
-    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.latest(set)];
+    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.successors.latest(set)];
     const gathers = await this.steps.mayGather(sources);
     const wanted = { sources, expired, deferred, plan, gathers, throttle, nowMs };
     const { bytesFreed, written, replaced } = await rewrite(dependencies, manifest, wanted);
@@ -303,18 +303,6 @@ export class Maintenance {
     if (waiting.length > 0) this.successors.set(sources[0]!.name, written);
     this.bytesFreed += bytesFreed;
     for (const change of expired) this.removed.add(change);
-  }
-
-  private latest(packs: Iterable<ListedPack>): ListedPack[] {
-    return [...this.latestOf(packs)];
-  }
-
-  /** Looks each pack up when its turn comes. */
-  private *latestOf(packs: Iterable<ListedPack>): Generator<ListedPack> {
-    for (let pack of packs) {
-      while (this.successors.has(pack.name)) pack = this.successors.get(pack.name)!;
-      yield pack;
-    }
   }
 
   /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */

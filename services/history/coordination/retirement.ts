@@ -179,7 +179,7 @@ export class Retirement {
 
   /** The names in the directory of a path; undefined while an operation is at work there. */
   private async finishedIn(directory: string, hash: PathHash) {
-    const { volume, waiting } = this.dependencies;
+    const { volume, batons, waiting } = this.dependencies;
     let names = await this.list(directory);
     let baton = newestBaton({ hash }, names);
     // A reader has published its change, or a replica that died before it moved the baton. The next round notes it.

@@ -1,6 +1,7 @@
 import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
+import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -24,7 +25,6 @@ import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
-import { Emitter } from "../../model/emitter.js";
 
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a

@@ -46,7 +46,8 @@ export async function* checkPack(
     return damageIn({ ...scope, takes }, pack, paths);
   };
   const isBroken = damage.isMissing || damage.places.size > 0;
-  const fetched = isBroken && !scope.dryRun ? await scope.history.packWanted.emit(pack.name, scope.signal)[0] : undefined;
+  const fetched =
+    isBroken && !scope.dryRun ? await scope.history.packWanted.emit(pack.name, scope.signal)[0] : undefined;
   if (fetched && fetched.result !== "absent") {
     const [[offset, what] = [0, ""]] = damage.places;
     const found = damage.isMissing ? `${storeName} is missing.` : `${storeName} is damaged at byte ${offset}: ${what}.`;

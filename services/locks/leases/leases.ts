@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
 import { LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
+import { Emitter } from "../../model/emitter.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { isKeptTreeLease, isPathLease, soloPath } from "./entry.js";
@@ -18,7 +19,6 @@ import { LockServer, type Safety } from "./server.js";
 import { pathTarget } from "./target.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
-import { Emitter } from "../../model/emitter.js";
 
 export type { HeldLease, LeaseRequest };
 

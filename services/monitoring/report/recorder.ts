@@ -2,7 +2,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { VERSION } from "../../model/version.js";
 import type { TaskStatus } from "../../scheduler/scheduler.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
-import { Figures, type Group, takeFigures } from "../telemetry/figures.js";
+import { type Family, Figures, takeFigures } from "../telemetry/figures.js";
 import { HOUR_MS, MINUTE_MS, pageName, type ReplicaStatus, type ReportPage, startOf, WINDOW_MS_MAX } from "./page.js";
 
 /** How many pages wait for a volume that takes none: those of a day. */
@@ -88,8 +88,8 @@ export class ReportRecorder {
     this.sample();
     const { sinceTick } = this;
     const ms = Math.max(1, sinceTick.sums.get("uptimeMs") ?? 0);
-    const rateOf = (group: Group): number =>
-      (1000 * sinceTick.members(group).reduce((sum, [, { count }]) => sum + count, 0)) / ms;
+    const rateOf = (family: Family): number =>
+      (1000 * sinceTick.members(family).reduce((sum, [, { count }]) => sum + count, 0)) / ms;
     const processorCores = (sinceTick.sums.get("processorMs") ?? 0) / ms;
     this.rates = { callsPerSecond: rateOf("call"), operationsPerSecond: rateOf("operation"), processorCores };
     this.delay = { p99Ms: lateMs(this.loop.percentile(99)), maxMs: lateMs(this.loop.max) };

@@ -17,7 +17,7 @@ import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
 import { laneCounts } from "./lane/counts.js";
-import { type CommitTarget, type Prefill, LANE_PATHS_MAX } from "./lane/jobs.js";
+import { type CommitTarget, LANE_PATHS_MAX, type Prefill } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";

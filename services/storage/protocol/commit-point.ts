@@ -6,7 +6,7 @@ import type { Name } from "../../volume/volume.js";
 const PARALLEL = 16;
 
 /**
- * Passes the commit point, for changes on and off the lane and for redo: gives the staged name to `target`, which is
+ * Passes the commit point, for changes on and off the lane and for redos: gives the staged name to `target`, which is
  * the live name of a single file or a name in `committed/`. A link replaces nothing. A rival stops the operation by
  * taking the staged name away, and then this fails with ENOENT (I3).
  *

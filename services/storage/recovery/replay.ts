@@ -18,8 +18,8 @@ import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
 import type { CommitHistory, PathHistory } from "./history.js";
 import { Leftovers } from "./leftovers.js";
+import { Redoer } from "./redoer.js";
 import { ReplayLog } from "./replay-log.js";
-import { Redo } from "./redo.js";
 import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
 import { inOrder, type Waves, waveOf } from "./waves.js";
 
@@ -77,7 +77,7 @@ export class Replay {
   /** What has kept this replica's replay from bringing paths back. */
   private readonly obstacles = new Map<FilePath, UnpublishedError>();
   private readonly boots: Boots;
-  private readonly redo: Redo;
+  private readonly redoer: Redoer;
   private readonly generations: Generations;
 
   constructor(
@@ -88,7 +88,7 @@ export class Replay {
   ) {
     const { volume, batons, heads, store, incarnation } = parts;
     this.boots = new Boots(volume);
-    this.redo = new Redo(volume, batons, heads, store, incarnation, this.boots);
+    this.redoer = new Redoer(volume, batons, heads, store, incarnation, this.boots);
     this.generations = new Generations(volume);
   }
 
@@ -101,7 +101,7 @@ export class Replay {
       const replayed = (await this.generations.bootState()) === "BEHIND" ? await this.run() : undefined;
       await this.generations.record();
       this.course = undefined;
-      this.redo.obstacle = undefined;
+      this.redoer.obstacle = undefined;
       return replayed;
     } catch (error) {
       throw refusalIn(error) ? new UnfinishedReplayError([...(this.course?.open ?? [])], error) : error;
@@ -130,7 +130,13 @@ export class Replay {
 
   private async begin(): Promise<Course> {
     const before = await this.boots.before();
-    const log = await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel);
+    const log = await ReplayLog.read(
+      this.parts.journals,
+      this.parts.checkpoints,
+      this.parts.batons,
+      "unresolved",
+      this.parallel,
+    );
     this.history = log.history();
     const { paths, leftOut } = this.history;
     const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
@@ -156,12 +162,12 @@ export class Replay {
   /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
   private async goOn(course: Course, parallel: number): Promise<Replayed> {
     const { before, log } = course;
-    this.redo.obstacle = undefined;
+    this.redoer.obstacle = undefined;
     // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
     await this.prepare(course).catch((error: unknown) => this.meet(error));
     await this.endClaims(course);
     await this.redoAll(course, parallel);
-    if (this.redo.obstacle) throw this.redo.obstacle;
+    if (this.redoer.obstacle) throw this.redoer.obstacle;
     await this.parts.checkpoints.syncNames();
     // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
     // power may fail before they have it.
@@ -213,7 +219,7 @@ export class Replay {
       } catch (error) {
         // One immutable file must not keep the replica from serving all others.
         if (!REFUSALS.has(meaningOf(codeOf(error) ?? ""))) throw error;
-        await this.redo.putOff(path, history.paths.get(path) as PathHistory);
+        await this.redoer.putOff(path, history.paths.get(path) as PathHistory);
         refused.push(path);
         if (error instanceof UnpublishedError) this.obstacles.set(path, error);
       }
@@ -224,7 +230,7 @@ export class Replay {
     // A moved file stays at its old path while the new one refuses it (I2).
     const remove = async (path: FilePath): Promise<void> => {
       if (!unwritten.has(known(path).head)) return await redo(path);
-      await this.redo.putOff(path, known(path));
+      await this.redoer.putOff(path, known(path));
       open.delete(path);
     };
     const sizeOf = (path: FilePath): number =>
@@ -245,7 +251,7 @@ export class Replay {
   /** Notes what keeps the replay from its end. Throws any error but that of a full or read-only volume. */
   private meet(error: unknown): void {
     if (!refusalIn(error)) throw error;
-    this.redo.obstacle ??= error;
+    this.redoer.obstacle ??= error;
   }
 
   /**
@@ -287,15 +293,22 @@ export class Replay {
     const known = await this.historyOf(path);
     if (!known) return false;
     try {
-      return await this.redo.redo(path, known, () => this.leftAt(path, known.head));
+      return await this.redoer.run(path, known, () => this.leftAt(path, known.head));
     } catch (error) {
       if (REFUSALS.has(meaningOf(codeOf(error) ?? "")))
-        throw new UnpublishedError(blankRecord(known.head), [path], error, await remedyOf(this.parts.volume, path, error));
+        throw new UnpublishedError(
+          blankRecord(known.head),
+          [path],
+          error,
+          await remedyOf(this.parts.volume, path, error),
+        );
       if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
       // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
       const revision = (await this.parts.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
-      this.parts.journals.onDamage(new RevisionCorruptError({ path, revision, where: (error as Error).message }, error));
-      return await this.redo.redo(path, known, async () => undefined);
+      this.parts.journals.onDamage(
+        new RevisionCorruptError({ path, revision, where: (error as Error).message }, error),
+      );
+      return await this.redoer.run(path, known, async () => undefined);
     }
   }
 }

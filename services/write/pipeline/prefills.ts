@@ -5,7 +5,7 @@ import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
-import { type Prefill, LANE_BYTES_MAX, LANE_PATHS_MAX } from "../../storage/protocol/lane/jobs.js";
+import { LANE_BYTES_MAX, LANE_PATHS_MAX, type Prefill } from "../../storage/protocol/lane/jobs.js";
 import type { Attributes, Volume } from "../../volume/volume.js";
 
 const NOTHING = new Uint8Array();

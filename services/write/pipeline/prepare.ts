@@ -4,10 +4,10 @@ import type { FilePath } from "../../model/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { type Look, takesPrefill } from "../../storage/protocol/lane/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import { Prefilled } from "./prefilled.js";
-import type { Prefills } from "./prefills.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
+import { Prefilled } from "./prefilled.js";
+import type { Prefills } from "./prefills.js";
 
 /** What `prepare` left for one intent. */
 export interface PreparedPath {

@@ -13,7 +13,7 @@ import { NOTHING_PACKED } from "../../../services/storage/journal/packed.js";
 import type { Checkpoint } from "../../../services/storage/journal/record.js";
 import type { Baton, Batons } from "../../../services/storage/protocol/batons.js";
 import type { CommitHistory, Recorded } from "../../../services/storage/recovery/history.js";
-import { ReplayLog, type ReadExtent } from "../../../services/storage/recovery/replay-log.js";
+import { type ReadExtent, ReplayLog } from "../../../services/storage/recovery/replay-log.js";
 
 export const PATHS = ["p", "q", "r"] as FilePath[];
 export const INCARNATIONS = [

@@ -5,9 +5,9 @@ import { releaseSync } from "../../../volume/sync-calls.js";
 import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
-import type { Prefill, EnterJob, Publication } from "./jobs.js";
+import type { EnterJob, Prefill, Publication } from "./jobs.js";
 import { publish } from "./publish.js";
-import type { SentPrefill, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+import type { SentEntered, SentError, SentLive, SentPrefill, SentPublished } from "./wire.js";
 
 const prefillOf = ([place, sizeBytes, mode, mtimeNs, uid, gid]: SentPrefill): Prefill => ({
   bytes: typeof place === "number" ? new Uint8Array(workerData as SharedArrayBuffer, place, sizeBytes) : place,

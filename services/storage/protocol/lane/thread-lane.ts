@@ -5,8 +5,8 @@ import { unpackInspected, unpackStat } from "../../../volume/stat.js";
 import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
 import type { Place } from "../baton.js";
 import { laneCounts } from "./counts.js";
-import type { Prefill, Entered, EnterJob, Lane, Publication, Published } from "./jobs.js";
-import type { SentPrefill, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+import type { Entered, EnterJob, Lane, Prefill, Publication, Published } from "./jobs.js";
+import type { SentEntered, SentError, SentLive, SentPrefill, SentPublished } from "./wire.js";
 
 const sentPrefill = ({ bytes, mode, mtimeNs, owner }: Prefill): SentPrefill => [
   slots.put(bytes),

@@ -30,7 +30,7 @@ interface PathRedo {
 }
 
 /** Redoes single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
-export class Redo {
+export class Redoer {
   private readonly synced: SharedSync;
   private readonly live: Live;
   /** The error of a full or read-only volume, after which paths are only compared; undefined while redos go on. */
@@ -68,7 +68,7 @@ export class Redo {
    * Makes live file and baton of `path` those of its head. True if the live file was another one. `leftOf` tells what
    * the head left at the path; undefined for a path without one. Throws `obstacle` in the place of a redo.
    */
-  async redo(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
+  async run(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
     const hash = pathHash(path);
     for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
