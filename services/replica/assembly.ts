@@ -1,51 +1,30 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
-import { type Access, openAccess } from "../access/access.js";
+import { openAccess } from "../access/access.js";
 import { CertificateEnds } from "../access/certificate-ends.js";
 import { openRedisLogin } from "../access/redis-login.js";
-import { adminService } from "../api/admin/service.js";
-import { captureService } from "../api/capture/service.js";
-import { Copies } from "../api/file-ops/copies.js";
-import { fileOpsService } from "../api/file-ops/service.js";
-import { Calls } from "../api/grpc/call.js";
-import { Server, type Services } from "../api/grpc/server.js";
-import { historyService } from "../api/history/service.js";
-import { lockService } from "../api/locks/service.js";
-import { Mutations } from "../api/mutations.js";
-import { Reading } from "../api/reading.js";
-import { recoveryService } from "../api/recovery/service.js";
-import { snapshotService } from "../api/snapshots/service.js";
-import { treeService } from "../api/trees/service.js";
+import { Server } from "../api/grpc/server.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
 import { meaningOf } from "../errors/index.js";
 import { Index } from "../index/redis/index.js";
 import { Verifier } from "../integrity/verify/verifier.js";
-import type { Broken } from "../locks/client-locks/broken.js";
-import { LockFeed } from "../locks/client-locks/feed.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
 import type { Mirror } from "../mirror/mirror.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
-import { type Audit, buildAudit } from "../monitoring/audit/audit.js";
+import type { Audit } from "../monitoring/audit/audit.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../monitoring/telemetry/observer.js";
 import { measuring } from "../monitoring/telemetry/operations.js";
 import { isMeasured } from "../monitoring/telemetry/register.js";
 import { Endpoint } from "../monitoring/webhook/endpoint.js";
-import { MoveEndFinder } from "../read/query/move-ends.js";
-import { Outcomes } from "../read/query/outcomes.js";
-import { Timeline } from "../read/query/timeline.js";
-import { Trees } from "../read/query/tree.js";
-import { Chains } from "../read/watch/chains.js";
-import { Feed } from "../read/watch/feed.js";
 import { Watches } from "../read/watch/watches.js";
 import { connectAs } from "../redis/connecting.js";
 import { Servers } from "../redis/servers.js";
 import type { Restores } from "../restore/restores.js";
-import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { isAlone } from "../storage/protocol/incarnation.js";
@@ -59,8 +38,7 @@ import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
-import { buildCapturing, type Capturing } from "./capture-jobs.js";
-import { carryingPolicies } from "./carrying-submit.js";
+import type { Capturing } from "./capture-jobs.js";
 import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
@@ -69,13 +47,9 @@ import { buildMirror } from "./mirroring.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
-import { buildRestores } from "./restore-jobs.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
-import { buildTreeJobs } from "./tree-jobs.js";
-
-/** The largest directory that MoveFile and DeleteFile send through the pipeline, as the protos state it. */
-const TREE_ENTRIES_MAX = 1000;
+import { serve } from "./serving.js";
 
 /** How much the times of files lag behind the clock of the same host. */
 const CLOCK_MS = 50;
@@ -199,7 +173,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   );
   const watched = notices.observer(isMeasured ? observer : unobserved);
   const timeNotes = new ExpendableFiles(volume, "clock");
-  const engine = await buildEngine(
+  const built = await buildEngine(
     {
       volume,
       host: thisHost(volume.bootId),
@@ -239,12 +213,12 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       },
     },
   );
+  const engine = { ...built, submit: measuring(built.submit) };
   notices.incidents.incarnation = engine.incarnation.id;
   if (volumeId !== keySpace.formerId) {
     log.warn({ volumeId, formerId: keySpace.formerId }, "another copy of the volume has used its keys in Redis");
     notices.copied(keySpace);
   }
-  engine.submit = measuring(engine.submit);
   const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
   const { incidents } = notices;
   const certificateFiles = () => ({
@@ -272,140 +246,4 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     ...serve({ engine, notices, monitoring, mirror }, config, log, state, access),
   };
   return parts;
-}
-
-function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, { callers, policies }: Access): Audit {
-  const isRecording =
-    config.audit === "auto" ? Boolean(callers || policies || config.auditReads) : config.audit === "on";
-  return buildAudit(
-    engine,
-    { ...config, isRecording },
-    {
-      anchored: (anchor) => log.info({ anchor }, "the audit trail is sealed"),
-      failed: (error) => {
-        log.error({ error: String(error) }, "the audit trail cannot be written; it is tried again");
-        notices.auditFailed();
-      },
-      written: () => notices.auditWritten(),
-    },
-  );
-}
-
-/** Joins the engine to the handlers of the services. */
-function serve(
-  {
-    engine,
-    notices,
-    monitoring: { reports },
-    mirror,
-  }: Pick<Components, "engine" | "notices" | "monitoring" | "mirror">,
-  config: Config,
-  log: Logger,
-  state: ReplicaState,
-  access: Access,
-) {
-  const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
-  const { volumeName, auditReads } = config;
-  const audit = auditOf(engine, notices, config, log, access);
-  const { trail } = audit;
-  const imports = new Imports(engine, config);
-  const around = { ...access, trail, aborting: state.aborting, archives: imports, log };
-  const restores = buildRestores(engine, config, around);
-  const mutations = new Mutations(
-    volumeName,
-    config,
-    carryingPolicies(engine.submit, engine.history.manifests, restores.managed),
-    engine.uploads,
-    files,
-    state,
-    leases,
-    clientLocks,
-    engine.contents,
-  );
-  const reading = new Reading(volumeName, files, revisions, engine.store);
-  const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
-  const chains = new Chains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
-  const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
-  const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
-  const onBroken = (broken: Broken, traceId: string): Promise<void> => {
-    const { line, outcome, reason, requestId } = broken;
-    const { id: lock, targets } = line.entry;
-    log.warn({ lock, targets, reason, outcome, requestId, traceId }, "a lock was broken");
-    return notices.lockBroken(broken, traceId);
-  };
-  const { incidents } = notices;
-  const capturing = buildCapturing(engine, config, { ...around, incidents });
-  const treeJobs = buildTreeJobs(engine, config, around);
-  const verifier = new Verifier(engine, config, incidents, {
-    verified: (counts) => log.info(counts, "the store was verified"),
-    warn: (what, error) => log.warn({ error: String(error) }, what),
-  });
-  const past = { ...engine, timeline: new Timeline(revisions, engine.volume), managed: restores.managed };
-  const copies = new Copies(files, revisions);
-  const services: Services = {
-    fileOps: fileOpsService({
-      mutations,
-      listing,
-      reading,
-      copies,
-      trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
-      revisions,
-      outcomes: new Outcomes(index, journals, heads, revisions),
-      watches,
-      limits: config,
-      aborting: state.aborting,
-    }),
-    recovery: recoveryService({
-      mutations,
-      revisions,
-      reading,
-      moveEnds: new MoveEndFinder(journals, revisions),
-      rebuild: engine.rebuild,
-      history: engine.history,
-      exports: new Exports(past),
-      imports,
-      limits: config,
-      verifier,
-      mirror,
-      restores,
-      incarnation,
-      incidents,
-    }),
-    trees: treeService({ mutations, large: engine.large, jobs: treeJobs, copies, limits: config }),
-    capture: captureService({ ...capturing, mutations, isKnown: (path) => restores.isKnown(path) }),
-    snapshots: snapshotService({ ...engine, mutations, locks: clientLocks, restores }),
-    history: historyService({ volumeName, past, reading, restores, history: engine.history }),
-    locks: lockService({
-      volumeName,
-      limits: config,
-      locks: clientLocks,
-      gate: state,
-      leases,
-      records: clientLocks.records,
-      breaking,
-      feed: new LockFeed(leases, clientLocks.records, config),
-      onBroken,
-    }),
-    admin: adminService({ volumeName, replica: state, incidents, reports, audit, limits: config }),
-  };
-  const calls = new Calls(
-    { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
-    {
-      error: (error, method) => log.error({ err: error, method }, "unexpected failure"),
-      failed: (failure, traceId) => {
-        // Calls before the end of recovery are refused although nothing is wrong with the volume.
-        if (state.hasRecovered) notices.failed(failure, traceId);
-      },
-      scheduler: engine.scheduler,
-      callers: access.callers,
-      policies: access.policies,
-      auditing: trail && { trail, auditReads },
-      get volumeAnswers() {
-        return state.volumeAnswers;
-      },
-      refusalOf: (method, request) => state.refusalOf(method, request),
-    },
-  );
-  const server = new Server(calls, services, config, access.tls, (url) => log.info({ url }, "the console listens"));
-  return { audit, restores, capturing, treeJobs, imports, verifier, watches, server };
 }
