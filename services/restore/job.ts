@@ -71,7 +71,7 @@ export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
 };
 
-/** The request ids of a job's changes begin with this. The place of the step or group in the plan follows. */
+/** The request ids of a job's changes begin with this. The place of the step or the transaction in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;
 export const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
-export const groupIdOf = (job: Job, group: number): string => `${requestIdOf(job, group)}+`;
+export const transactionIdOf = (job: Job, transaction: number): string => `${requestIdOf(job, transaction)}+`;

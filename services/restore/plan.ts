@@ -8,18 +8,18 @@ import { pointOf } from "./admission.js";
 import { Comparison } from "./comparison.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { statesBefore } from "./directory-states.js";
-import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import type { Selected } from "./selected.js";
 import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
+import { withTransactions } from "./transactions.js";
 import { Undo } from "./undo.js";
 import { withoutCovered, withoutNeeded } from "./waves.js";
 
 type Compared = Selected & { readonly step: Step };
-type Draft = Omit<RestorePlan, "before">;
+type Outline = Omit<RestorePlan, "before">;
 
 /** Makes the plan of one job. Changes nothing. */
 export class Planner {
@@ -41,14 +41,14 @@ export class Planner {
   async run(): Promise<RestorePlan> {
     const { dryRun, tree, allowWriters } = this.job.request;
     this.demandRead();
-    const { steps, after } = await this.draft();
+    const { steps, after } = await this.outline();
     this.demandRead();
     if (dryRun) return { steps, after, before: [] };
     const { large, limits } = this.dependencies;
     // A job must not bring about the upgrade to format 3, which cannot be taken back.
-    const hasGroups = !allowWriters && steps.length >= limits.restoreGroupMin && (await large.isReady());
+    const hasTransactions = !allowWriters && steps.length >= limits.restoreGroupMin && (await large.isReady());
     return {
-      steps: hasGroups ? withGroups(steps, limits.restoreGroupMin) : steps,
+      steps: hasTransactions ? withTransactions(steps, limits.restoreGroupMin) : steps,
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };
@@ -60,7 +60,7 @@ export class Planner {
     if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
   }
 
-  private draft(): Promise<Draft> {
+  private outline(): Promise<Outline> {
     const { planId, undo, archive } = this.job.request;
     if (planId) return this.dependencies.jobs.readPlan(planId);
     if (undo) return new Undo(this.dependencies, this.job, undo).plan(this.onPath);
@@ -72,7 +72,7 @@ export class Planner {
     this.onExamined(++this.examined);
   };
 
-  private async ofPoint(): Promise<Draft> {
+  private async ofPoint(): Promise<Outline> {
     const { dependencies, job } = this;
     const { request, createTimeMs } = job;
     const { path, target } = request;
@@ -92,7 +92,7 @@ export class Planner {
     return { steps: await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf, mustStay }), after: [] };
   }
 
-  private async ofArchive(): Promise<Draft> {
+  private async ofArchive(): Promise<Outline> {
     const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");

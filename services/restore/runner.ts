@@ -11,14 +11,14 @@ import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
-import { Grouping, revisionsBy } from "./grouping.js";
-import { GROUP_STEPS_MAX, type Placed } from "./groups.js";
-import { groupIdOf, type JobLogEntry, type JobView, type RestoreState, requestIdOf } from "./job.js";
+import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
 import { Planner } from "./plan.js";
 import { RestoreRecorder, UNLOGGED_MAX } from "./recorder.js";
 import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
 import type { RestorePlan, Step } from "./step.js";
+import { revisionsBy, Transacting } from "./transacting.js";
+import { type Placed, TRANSACTION_STEPS_MAX } from "./transactions.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 /** How many small files count as one for `restoreParallel`. */
@@ -29,7 +29,7 @@ const PARALLEL_MAX = 512;
  * The work of a restore:
  *
  *     plan        the plan is stored, and an entry names it; or it is read, and what the last runner did is logged
- *     carry out   group by group and wave by wave; entries log the steps that are done
+ *     carry out   by transactions and waves; entries log the steps that are done
  *
  * It makes one attempt. After an obstacle a new runner takes it up, which finds out what this one has done.
  */
@@ -138,27 +138,27 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   }
 
   /**
-   * Closes the steps that committed without reaching the log. Steps begin in order, except within a group, so they are among
+   * Closes the steps that committed without reaching the log. Steps begin in order, except within a transaction, so they are among
    * the first open ones.
    */
   private async reconcile(): Promise<void> {
     const { dependencies, job } = this;
     const { identity } = job.request;
-    const first = [...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX + GROUP_STEPS_MAX);
-    const byGroups = new Map<number | undefined, Map<FilePath, number> | undefined>();
-    for (const [, { group, path }] of first) {
-      if (group === undefined || byGroups.has(group)) continue;
-      const request = { identity, requestId: groupIdOf(job, group), isRepeatable: true };
+    const first = [...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX + TRANSACTION_STEPS_MAX);
+    const byTransactions = new Map<number | undefined, Map<FilePath, number> | undefined>();
+    for (const [, { group: transaction, path }] of first) {
+      if (transaction === undefined || byTransactions.has(transaction)) continue;
+      const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
       const find = async () => {
-        // The groups of version 0.2.0 are ordinary transactions, of which the index may not have heard.
+        // Version 0.2.0 has made ordinary transactions, of which the index may not have heard.
         const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
         return record && (await revisionsBy(dependencies, record));
       };
-      byGroups.set(group, await find().catch(unlessPassing));
+      byTransactions.set(transaction, await find().catch(unlessPassing));
     }
     await eachOf(first, BATCH, async ([place, step]) => {
       if (!step.change) return;
-      const revision = byGroups.get(step.group)?.get(step.path);
+      const revision = byTransactions.get(step.group)?.get(step.path);
       if (revision !== undefined) return this.close(place, step, { ...step, revision });
       // A step with a damaged record stays open, and fails by itself.
       const request = { identity, requestId: requestIdOf(job, place) };
@@ -170,11 +170,11 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async carryOut(restoring: Restoring): Promise<void> {
     // A drain lets the changes under way finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
-    const grouping = new Grouping(this.dependencies, this.job, restoring);
+    const transacting = new Transacting(this.dependencies, this.job, restoring);
     this.recorder.begin([...this.open.values()]);
-    const partOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `group ${step.group}`);
+    const partOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
     for (const part of Map.groupBy(this.open, partOf).values()) {
-      await this.carryOutGroup(grouping, part, signal);
+      await this.carryOutTransaction(transacting, part, signal);
       const singles = part.filter(([place]) => this.open.has(place));
       const waves = Map.groupBy(singles, ([, step]) => waveOf(step));
       for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
@@ -182,13 +182,17 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     }
   }
 
-  private async carryOutGroup(grouping: Grouping, part: readonly Placed[], signal: AbortSignal): Promise<void> {
-    const [, { group, path }] = part[0] as Placed;
-    if (group === undefined) return;
+  private async carryOutTransaction(
+    transacting: Transacting,
+    part: readonly Placed[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const [, { group: transaction, path }] = part[0] as Placed;
+    if (transaction === undefined) return;
     this.stop.throwIfAborted();
     this.recorder.progress.currentPath = path;
     const steps = part.map(([, step]) => step);
-    const results = await grouping.carryOut(group, steps, signal);
+    const results = await transacting.carryOut(transaction, steps, signal);
     await allOf(part.map(([place, step]) => results.has(step) && this.note(place, step, results.get(step) as Step)));
   }
 

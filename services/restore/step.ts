@@ -29,7 +29,7 @@ export interface Step extends RestoreItem {
   readonly serves?: FilePath;
   /** The first entry of a missing directory, which is made together with it. */
   readonly makesParent?: boolean;
-  /** The place in the plan of the first of some steps that one operation may carry out together. */
+  /** The place in the plan of the first of the steps that may share one transaction. The name is that in stored plans. */
   readonly group?: number;
   /** Steps of a later round come after all others. Undefined means the first round, 0. */
   readonly round?: number;

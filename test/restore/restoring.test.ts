@@ -6,10 +6,10 @@ import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/in
 import type { FilePath } from "../../services/model/path.js";
 import { resultOf } from "../../services/monitoring/telemetry/reason.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
-import { Grouping } from "../../services/restore/grouping.js";
 import type { Job } from "../../services/restore/job.js";
 import { Restoring } from "../../services/restore/restoring.js";
 import { blank, type Step } from "../../services/restore/step.js";
+import { Transacting } from "../../services/restore/transacting.js";
 import type { Submit } from "../../services/write/pipeline/submit.js";
 import { type Tamper, World } from "../support/core.js";
 
@@ -40,10 +40,10 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
     limits: { lockWaitMs, restoreGroupMin: 2 },
   } as unknown as RestoreDependencies;
   const restoring = new Restoring(dependencies, JOB, undefined, true);
-  const grouping = new Grouping(dependencies, JOB, restoring);
-  const carryOutGroup = async () => [...(await grouping.carryOut(0, steps, NEVER)).values()];
+  const transacting = new Transacting(dependencies, JOB, restoring);
+  const carryOutTransaction = async () => [...(await transacting.carryOut(0, steps, NEVER)).values()];
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
-  return { root: world.root, steps, restoring, carryOutGroup, revisions };
+  return { root: world.root, steps, restoring, carryOutTransaction, revisions };
 }
 
 const unanswered =
@@ -53,9 +53,9 @@ const unanswered =
     throw new OutcomeUnknownError({ path: "", operationId: operation });
   };
 
-test("I5: a group whose outcome is unknown is repeated, and makes one revision of each file", async (t) => {
-  const { root, carryOutGroup, revisions } = await lostTree(t, (real) => [unanswered(real)]);
-  const results = await carryOutGroup();
+test("I5: a transaction whose outcome is unknown is repeated, and makes one revision of each file", async (t) => {
+  const { root, carryOutTransaction, revisions } = await lostTree(t, (real) => [unanswered(real)]);
+  const results = await carryOutTransaction();
   assert.deepEqual(
     [results.map(({ revision }) => revision), await revisions()],
     [
@@ -68,9 +68,9 @@ test("I5: a group whose outcome is unknown is repeated, and makes one revision o
 
 test("I5, I6: a refusal of the repetition does not make an unknown outcome known", async (t) => {
   const ways = (real: Submit) => [unanswered(real), refused];
-  const [group, single] = [await lostTree(t, ways), await lostTree(t, ways)];
+  const [transaction, single] = [await lostTree(t, ways), await lostTree(t, ways)];
   const results = await Promise.all([
-    group.carryOutGroup(),
+    transaction.carryOutTransaction(),
     single.restoring.carryOut(single.steps[0] as Step, 0, NEVER),
   ]);
   assert.deepEqual(
@@ -79,12 +79,12 @@ test("I5, I6: a refusal of the repetition does not make an unknown outcome known
   );
 });
 
-test("I16: a group that is refused ends no step, and makes no directory", async (t) => {
-  const { root, carryOutGroup, revisions } = await lostTree(t, () => [refused]);
-  assert.deepEqual([await carryOutGroup(), existsSync(`${root}/top`), await revisions()], [[], false, [1, 1]]);
+test("I16: a transaction that is refused ends no step, and makes no directory", async (t) => {
+  const { root, carryOutTransaction, revisions } = await lostTree(t, () => [refused]);
+  assert.deepEqual([await carryOutTransaction(), existsSync(`${root}/top`), await revisions()], [[], false, [1, 1]]);
 });
 
-test("a group that gives way ends no step, and the report does not count it as a failed operation", async (t) => {
+test("a transaction that gives way ends no step, and the report does not count it as a failed operation", async (t) => {
   const results: string[] = [];
   const late =
     (real: Submit): Submit =>
@@ -95,22 +95,22 @@ test("a group that gives way ends no step, and the report does not count it as a
         throw error;
       });
     };
-  const { carryOutGroup, revisions } = await lostTree(t, (real) => [late(real)], {}, 40);
-  assert.deepEqual([await carryOutGroup(), await revisions(), results], [[], [1, 1], ["rejected"]]);
+  const { carryOutTransaction, revisions } = await lostTree(t, (real) => [late(real)], {}, 40);
+  assert.deepEqual([await carryOutTransaction(), await revisions(), results], [[], [1, 1], ["rejected"]]);
 });
 
-test("a group that must replace nothing spares a file that another program makes at the last moment", async (t) => {
+test("a transaction that must replace nothing spares a file that another program makes at the last moment", async (t) => {
   let onCommitted = (): void => undefined;
   const isThere: Tamper["isThere"] = (real, name) => {
     if (/trees\/[^/]+$/.test(name.at)) onCommitted();
     return real.isThere(name);
   };
-  const { root, carryOutGroup } = await lostTree(t, () => [], { isThere });
+  const { root, carryOutTransaction } = await lostTree(t, () => [], { isThere });
   onCommitted = () => {
     mkdirSync(`${root}/top/a`, { recursive: true });
     writeFileSync(`${root}/top/a/1`, "from outside");
   };
-  assert.equal((await carryOutGroup()).length, 2);
+  assert.equal((await carryOutTransaction()).length, 2);
   assert.deepEqual(
     PATHS.map((path) => readFileSync(`${root}/${path}`, "utf8")),
     ["from outside", PATHS[1]],

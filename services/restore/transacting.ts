@@ -7,16 +7,16 @@ import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { inGroup } from "./groups.js";
-import { groupIdOf, type Job } from "./job.js";
+import { type Job, transactionIdOf } from "./job.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
 import { failed, isFileState, type Step, unowned } from "./step.js";
+import { inTransaction } from "./transactions.js";
 
-/** How often a group begins again without the path for which it was refused. */
+/** How often a transaction begins again without the path for which it was refused. */
 const REPEATS_MAX = 2;
-/** After a group that has failed, so many go step by step. The number doubles with each failure in a row, up to this. */
+/** After a transaction that has failed, so many go step by step. The number doubles with each failure in a row, up to this. */
 const RESTS_MAX = 16;
-/** A group may hold up others for this part of `lockWaitMs`, and wait for its lease a fifth of that. */
+/** A transaction may hold up others for this part of `lockWaitMs`, and wait for its lease a fifth of that. */
 const WAIT_SHARE = 1 / 4;
 
 /** The revision of each path that an operation has changed. */
@@ -32,10 +32,10 @@ export async function revisionsBy(
 }
 
 /**
- * Carries out the groups of one run, each by a large transaction. That is only faster: whatever keeps a step out of its
- * group, the step then runs by itself and meets its own result.
+ * Carries out the steps of one run by large transactions. That is only faster: whatever keeps a step out of its
+ * transaction, the step then runs by itself and meets its own result.
  */
-export class Grouping {
+export class Transacting {
   private rests = { left: 0, next: 1 };
 
   constructor(
@@ -44,8 +44,8 @@ export class Grouping {
     private readonly restoring: Restoring,
   ) {}
 
-  /** Returns what became of the steps that the group has ended. Throws as `Restoring.carryOut` does. */
-  async carryOut(group: number, steps: readonly Step[], signal: AbortSignal): Promise<Map<Step, Step>> {
+  /** Returns what became of the steps that the transaction has ended. Throws as `Restoring.carryOut` does. */
+  async carryOut(transaction: number, steps: readonly Step[], signal: AbortSignal): Promise<Map<Step, Step>> {
     const { dependencies, restoring } = this;
     const { restoreGroupMin } = dependencies.limits;
     if (steps.length < restoreGroupMin || this.rests.left-- > 0) return new Map();
@@ -53,7 +53,11 @@ export class Grouping {
     for (let repeats = 0; intents.size >= restoreGroupMin; repeats++) {
       let receipt: Receipt;
       try {
-        receipt = await restoring.withRetries(() => this.submit(group, [...intents.values()], signal), signal, false);
+        receipt = await restoring.withRetries(
+          () => this.submit(transaction, [...intents.values()], signal),
+          signal,
+          false,
+        );
       } catch (error) {
         if (restoring.isEndedBy(error, signal)) throw error;
         if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
@@ -64,7 +68,7 @@ export class Grouping {
         break;
       }
       this.rests = { left: 0, next: 1 };
-      // From the receipt, since an earlier runner may have committed this group with other steps (I5).
+      // From the receipt, since an earlier runner may have committed this transaction with other steps (I5).
       const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord);
       const done = steps.filter(({ path }) => revisions.has(path));
       const resultOf = (step: Step): Step => ({
@@ -85,27 +89,28 @@ export class Grouping {
     const intents = new Map<FilePath, TreeIntent>();
     await eachOf(steps, BATCH, async (step, at) => {
       const intent = isSingle(step) ? undefined : await restoring.readyIntent(step, made[at]).catch(() => undefined);
-      if (intent) intents.set(step.path, inGroup(intent, restoring.labelsOf(step)));
+      if (intent) intents.set(step.path, inTransaction(intent, restoring.labelsOf(step)));
     });
     return intents;
   }
 
-  private async submit(group: number, intents: TreeIntent[], signal: AbortSignal): Promise<Receipt> {
+  private async submit(transaction: number, intents: TreeIntent[], signal: AbortSignal): Promise<Receipt> {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
-    // The job then takes the steps singly, so the report must not count the group as a failure.
-    const giveUp = () => late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A group took too long."));
+    // The job then takes the steps singly, so the report must not count the transaction as a failure.
+    const giveUp = () =>
+      late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A transaction took too long."));
     const timer = setTimeout(giveUp, waitMs);
     // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
     const onProgress = ({ stage }: LargeProgress) => stage === "execute" && restoring.standing && clearTimeout(timer);
-    const requestId = groupIdOf(job, group);
+    const requestId = transactionIdOf(job, transaction);
     try {
       const { receipt } = await dependencies.submit({
         ...restoring.submission(requestId, restoring.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
         large: { intents, sparesNew: restoring.isGuarded, yields: !restoring.standing, onProgress },
-        // Whatever steps it has, one operation at most commits for a group.
+        // Whatever steps it has, one operation at most commits for a transaction.
         asked: [requestId],
         lockWaitMs: waitMs / 5,
       });

@@ -5,14 +5,14 @@ import { type TestContext, test } from "node:test";
 import { OverwritePolicy, RestoreAction, type SafefileClient } from "@safefile/client";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
-import { withGroups } from "../../services/restore/groups.js";
 import { blank, type Step } from "../../services/restore/step.js";
+import { withTransactions } from "../../services/restore/transactions.js";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { assertTree, now, planOf, run, start, treeOf, undoOf, watch } from "./jobs.js";
 
 const MIB = 1024 * 1024;
-/** With a long `lockWaitMs`, no group gives up on a busy machine. */
+/** With a long `lockWaitMs`, no transaction gives up on a busy machine. */
 const SETTINGS = { leaseMs: 4_000, volumeLeaseMs: 0, restoreGroupMin: 8, lockWaitMs: 400_000 };
 
 const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
@@ -25,13 +25,14 @@ const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
   ...more,
 });
 
-test("a group ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", () => {
-  const groupsOf = (steps: readonly Step[], stepsMin = 2) => withGroups(steps, stepsMin).map(({ group }) => group);
-  assert.deepEqual(groupsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
-  assert.deepEqual(groupsOf(Array(33).fill(stepOf(MIB))), [...Array(32).fill(0), 32]);
+test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", () => {
+  const transactionsOf = (steps: readonly Step[], stepsMin = 2) =>
+    withTransactions(steps, stepsMin).map(({ group }) => group);
+  assert.deepEqual(transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
+  assert.deepEqual(transactionsOf(Array(33).fill(stepOf(MIB))), [...Array(32).fill(0), 32]);
   const [file, gone, idle] = [stepOf(1), stepOf(0, { change: { kind: "DELETE" } }), stepOf(1, { change: undefined })];
   const later = { ...file, round: 1 };
-  assert.deepEqual(groupsOf([idle, idle, gone, gone, file, file, later]), [
+  assert.deepEqual(transactionsOf([idle, idle, gone, gone, file, file, later]), [
     undefined,
     undefined,
     2,
@@ -40,14 +41,14 @@ test("a group ends at 1,000 steps, at 32 MiB, and with its phase; it has each di
     4,
     undefined,
   ]);
-  assert.deepEqual(groupsOf([stepOf(MIB + 1), file, file]), [0, 0, undefined]);
+  assert.deepEqual(transactionsOf([stepOf(MIB + 1), file, file]), [0, 0, undefined]);
   const paths = ["a", "b", "a/1", "b/1"] as FilePath[];
   const named = paths.map((path) => stepOf(0, { path }));
   assert.deepEqual(
-    withGroups(named, 2).map(({ path }) => path),
+    withTransactions(named, 2).map(({ path }) => path),
     paths.toSorted(),
   );
-  assert.deepEqual(withGroups(named, 5), named);
+  assert.deepEqual(withTransactions(named, 5), named);
 });
 
 /** A tree whose files held their own names at `point`, and hold "new" now. */
@@ -108,7 +109,7 @@ test("a lost tree goes back by one transaction, also where it must replace nothi
   assert.ok(!existsSync(at("top")));
 });
 
-test("a file that is in the way or has changed since the plan costs no other file of its group", async (t) => {
+test("a file that is in the way or has changed since the plan costs no other file of its transaction", async (t) => {
   const { client, names, request, at, isBack } = await spoiledTree(t, 64);
   const plan = await run(client, { ...request, dryRun: true });
   const changed = [names[3], names[21]] as [string, string];
@@ -149,7 +150,7 @@ test("a restore does not wait for a frozen replica to pass a barrier", async (t)
   assert.deepEqual([state, names.filter(isBack), await operationsOf(client, names)], ["SUCCEEDED", names, 20]);
 });
 
-test("I9: a damaged record costs no other file of its group", async (t) => {
+test("I9: a damaged record costs no other file of its transaction", async (t) => {
   const { cluster, names, request, at, isBack } = await spoiledTree(t, 20);
   await cluster.running[0]?.replica.stop();
   const [journal = ""] = readdirSync(at(".safefile/journal"));
@@ -162,7 +163,7 @@ test("I9: a damaged record costs no other file of its group", async (t) => {
   assert.deepEqual(names.filter(isBack), names.toSpliced(7, 1));
 });
 
-test("I5, I16: through kills among its groups, a job restores each file once and reports it once", async (t) => {
+test("I5, I16: through kills among its transactions, a job restores each file once and reports it once", async (t) => {
   const { cluster, names, request, at, isBack, ...first } = await spoiledTree(t, 1_100);
   let { client } = first;
   const lost = names.slice(0, 320).filter((_, number) => number % 8 === 0);

@@ -3,10 +3,10 @@ import type { Intent } from "../model/operation-request.js";
 import type { Step } from "./step.js";
 
 /** Up to so many changes, watchers get each one, and the audit trail names each path. */
-export const GROUP_STEPS_MAX = PART_CHANGES_MAX;
-/** A group's contents need room twice until it has ended, and the small ones of an import are in memory. */
-const GROUP_BYTES_MAX = 32 * 1024 * 1024;
-/** A larger file gains nothing from a group, and runs beside others when it has an operation of its own. */
+export const TRANSACTION_STEPS_MAX = PART_CHANGES_MAX;
+/** A transaction's contents need room twice until it has ended, and the small ones of an import are in memory. */
+const TRANSACTION_BYTES_MAX = 32 * 1024 * 1024;
+/** A larger file gains nothing from a transaction, and runs beside others when it has an operation of its own. */
 const FILE_BYTES_MAX = 1024 * 1024;
 
 /** A step with its place in the plan. */
@@ -18,8 +18,8 @@ function phaseOf({ change, round = 0 }: Step): string | undefined {
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
 }
 
-/** Puts the steps of a plan into groups, in each phase that has `stepsMin` for them. */
-export function withGroups(steps: readonly Step[], stepsMin: number): Step[] {
+/** Puts the steps of a plan into transactions, in each phase that has `stepsMin` for them. */
+export function withTransactions(steps: readonly Step[], stepsMin: number): Step[] {
   const arranged: Step[] = [];
   for (let from = 0, to = 0; from < steps.length; from = to) {
     const phase = phaseOf(steps[from] as Step);
@@ -29,12 +29,12 @@ export function withGroups(steps: readonly Step[], stepsMin: number): Step[] {
     const joined = small.length < stepsMin ? [] : small;
     // A new directory then comes right before its entries, and one rename publishes them all.
     if (phase?.endsWith("make")) joined.sort((left, right) => (left.path < right.path ? -1 : 1));
-    let [group, bytes] = [arranged.length, 0];
+    let [transaction, bytes] = [arranged.length, 0];
     for (const step of joined) {
       bytes += step.sizeBytes;
-      if (arranged.length - group === GROUP_STEPS_MAX || bytes > GROUP_BYTES_MAX)
-        [group, bytes] = [arranged.length, step.sizeBytes];
-      arranged.push({ ...step, group });
+      if (arranged.length - transaction === TRANSACTION_STEPS_MAX || bytes > TRANSACTION_BYTES_MAX)
+        [transaction, bytes] = [arranged.length, step.sizeBytes];
+      arranged.push({ ...step, group: transaction });
     }
     for (const step of all) if (joined.length === 0 || step.sizeBytes > FILE_BYTES_MAX) arranged.push(step);
   }
@@ -42,7 +42,7 @@ export function withGroups(steps: readonly Step[], stepsMin: number): Step[] {
 }
 
 /** The intent of a step as a large transaction takes it. */
-export function inGroup(intent: Intent, labels: TreeIntent["labels"]): TreeIntent {
+export function inTransaction(intent: Intent, labels: TreeIntent["labels"]): TreeIntent {
   const { path, kind, source } = intent;
   // With this, a deletion refuses a directory.
   const same = { ...(intent as TreeIntent), labels, ...(kind === "DELETE" && { isListed: false }) };
