@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { forbiddenImports } from "../../scripts/layers/imports.js";
+import { problemsIn } from "../../scripts/layers/problems.js";
 
 test("an import of a higher layer is found in each of its forms", () => {
   const above = '"../../index/redis/index.js";';
@@ -24,4 +25,24 @@ test("a folder may import itself and what is below it, but neither a neighbour n
   assert.equal(of("write/pipeline/a.ts", "node:fs/promises"), 1);
   assert.equal(of("volume-like/a.ts", "node:path"), 1);
   assert.equal(of("volume/a.ts", "../../test/support/core.js"), 1);
+});
+
+const problemsOf = (files: Record<string, string>): string[] =>
+  problemsIn(new Map(Object.entries(files).map(([name, source]) => [`volume/${name}.ts`, source])));
+const importing = (...names: string[]): string => names.map((name) => `import { x } from "./${name}.js";\n`).join("");
+
+test("a circle of files is named once, also where an import of types closes it", () => {
+  const files = { a: importing("b"), b: importing("c"), c: importing("d"), d: 'import type { B } from "./b.js";' };
+  const [only, ...others] = problemsOf(files);
+  assert.match(only ?? "", /^services\/volume\/b.ts → volume\/c.ts → volume\/d.ts → volume\/b.ts: .* circle/);
+  assert.deepEqual(others, []);
+});
+
+test("two ways to one file are no circle", () => {
+  assert.deepEqual(problemsOf({ a: importing("b", "c"), b: importing("d"), c: importing("d", "b"), d: "" }), []);
+});
+
+test("a file may have 400 lines, and no more", () => {
+  assert.deepEqual(problemsOf({ a: "x;\n".repeat(400) }), []);
+  assert.match(problemsOf({ a: "x;\n".repeat(401) }).join(), /volume\/a.ts: it has 401 lines/);
 });
