@@ -223,9 +223,9 @@ export const WAITS = {
   },
   instant: {
     for: "the instant of a snapshot or of the mirror to end",
-    who: "another instant; a batch of a capture and a large transaction, whose commits would spoil it",
+    who: "another instant; a barrier, since packing stops at the instant; a batch of a capture and a large transaction, whose commits would spoil it",
     limit:
-      "an instant 10 minutes. A commit 2 s, doubled for each spoiled attempt up to 32 s; then it spoils the instant",
+      "an instant 10 minutes, a barrier as above. A commit 2 s, doubled for each spoiled attempt up to 32 s; then it spoils the instant",
   },
   pack: {
     for: "a pack that another replica is writing",

@@ -9,7 +9,7 @@ import { namesIn } from "../../storage/protocol/names.js";
 import { unlessFull } from "../../volume/spending.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
-import type { Manifests } from "../manifest/manifests.js";
+import type { Current, Manifests } from "../manifest/manifests.js";
 import { isClosed } from "./members.js";
 
 /** The pause between two barriers of one `settle`. */
@@ -144,18 +144,37 @@ export class Barrier {
    * checkpoint, so further barriers ask for later checkpoints.
    */
   async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
-    const barrier = await this.begin();
-    this.dependencies.wake?.();
+    const { manifests } = this.dependencies.archive;
+    const barrier = await this.announce();
     const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
     for (const untilMs = performance.now() + waitMs; ; ) {
       await compact();
       const missing = await this.missing(goal);
       if (!missing) break;
       if (performance.now() >= untilMs) throw missing;
-      await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
-      await waitFor("note", () => pause(PAUSE_MS, signal));
+      // Compaction stops at a struck instant, so further barriers would only slow its maker.
+      const { instant } = manifests.known.manifest;
+      const makerIn = ({ manifest }: Current) =>
+        manifest.instant?.id === instant?.id ? instant?.incarnation : undefined;
+      if (instant?.struck)
+        await waitForReplica(
+          "instant",
+          { msMax: untilMs - performance.now(), signal },
+          () => manifests.current(),
+          makerIn,
+        );
+      else {
+        await waitFor("note", () => pause(PAUSE_MS, signal));
+        await this.untilNoted(await this.announce(), untilMs + waitMs, signal);
+      }
     }
     this.settled = Math.max(this.settled, barrier);
+  }
+
+  private async announce(): Promise<number> {
+    const barrier = await this.begin();
+    this.dependencies.wake?.();
+    return barrier;
   }
 
   /** Waits for all replicas to note `barrier`, this one included. Throws BarrierHeldError. */
