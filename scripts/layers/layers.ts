@@ -11,11 +11,12 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["past", "integrity/verify", "capture/engine", "trees"],
   // The history knows none of its users. Its top starts the work of the folders below it.
   ["history"],
-  ["history/purge", "history/retention/background.ts"],
+  // The upgrades. The files of this folder that serve an old volume lie further down, each just below its users.
+  ["history/purge", "history/retention/background.ts", "old-formats"],
   ["history/compaction"],
   ["history/loans", "history/snapshots"],
   ["history/retention", "history/coordination"],
-  ["history/writers", "history/claims"],
+  ["history/writers", "history/claims", "old-formats/old-batons.ts"],
   ["history/dependencies.ts"],
   // From here down the history is only read, apart from single files and the swap of the manifest.
   ["history/store", "history/time"],
@@ -33,9 +34,12 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["storage/recovery", "redis"],
   ["storage/checkpoint", "scheduler"],
   ["storage/protocol"],
+  ["old-formats/format-2-batons.ts"],
+  ["storage/protocol/baton-files.ts"],
+  ["storage/protocol/baton.ts"],
   ["storage/journal", "storage/objects"],
   ["volume", "access"],
-  ["config"],
+  ["config", "old-formats/capabilities.ts"],
   ["memory"],
   ["model", "errors", "gen"],
 ];

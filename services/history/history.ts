@@ -1,13 +1,8 @@
-import {
-  ArgumentInvalidError,
-  BackupVersionError,
-  LimitExceededError,
-  SnapshotNotFoundError,
-} from "../errors/index.js";
+import { BackupVersionError, LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/emitter.js";
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
-import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to-2.js";
+import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { Upgrades } from "../old-formats/upgrades.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
@@ -15,7 +10,6 @@ import { isOnDuty } from "../scheduler/duty.js";
 import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
-import { openFormat } from "../storage/protocol/format.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
@@ -74,8 +68,8 @@ export class History {
   /** Replaces the policies in one step. `change` may be called more than once. */
   async setPolicies(change: (now: readonly Policy[]) => readonly Policy[]): Promise<readonly Policy[]> {
     // An older version would drop that rule, and knows no offers.
-    if (!this.dependencies.batons.cold.isOn && forgetsAny(change(await this.policies()))) await this.upgrade();
-    await upgrade(this.dependencies);
+    if (forgetsAny(change(await this.policies()))) await this.upgrade();
+    await upgradeTo2(this.dependencies);
     let policies: readonly Policy[] = [];
     await this.manifests.update((manifest) => {
       policies = change(manifest.policies);
@@ -99,7 +93,7 @@ export class History {
   /** Pins or unpins a revision that the path has had, durably (H4). False if it was so already. */
   async pin(path: FilePath, revision: number, isPinned: boolean): Promise<boolean> {
     if (!isPinned && !(await this.manifests.current()).name) return false;
-    await upgrade(this.dependencies);
+    await upgradeTo2(this.dependencies);
     return await this.manifests.update(async (manifest) => {
       const others = manifest.pins.filter((pin) => pin.path !== path || pin.revision !== revision);
       if (isPinned === others.length < manifest.pins.length) return undefined;
@@ -120,9 +114,9 @@ export class History {
    * is long over. Throws SnapshotNotFoundError if nothing has kept the revisions of that snapshot so far.
    */
   async hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void> {
-    // Such a volume has no policy, and a restore must not upgrade it.
-    if (!(await this.manifests.current()).name && (await isFromFormat1(this.dependencies.volume))) return;
-    await upgrade(this.dependencies);
+    // A restore must not upgrade the volume.
+    if (await this.upgrades.isUntouched()) return;
+    await upgradeTo2(this.dependencies);
     const kept = typeof since === "number" ? { timeMs: since } : { timeMs: NEVER_MS, generation: since.generation };
     const hold = { id, path, ...kept, incarnation: this.dependencies.incarnation.id, takenMs: Date.now() };
     await this.manifests.update((now) => {
@@ -197,13 +191,9 @@ export class History {
   async applyRetention(request: RetentionRequest): Promise<Retained> {
     const { dependencies } = this;
     const { dryRun, policies, trustsClock, signal } = request;
-    // A look must not upgrade the volume, which cannot be undone.
-    if (dryRun && (await openFormat(dependencies.volume)).version === 1) {
-      if (!policies) return retained(0, new Removals(), 0);
-      const problem =
-        "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
-      throw new ArgumentInvalidError({ field: "policies", problem });
-    }
+    const refusal = dryRun && (await this.upgrades.refusalOfDryRun("policies"));
+    if (refusal && policies) throw refusal;
+    if (refusal) return retained(0, new Removals(), 0);
     if (trustsClock && !dryRun) await dependencies.time.look(true);
     return await this.maintain("prune", signal, (run) =>
       prune(dependencies, run, request, async () => {
@@ -219,11 +209,9 @@ export class History {
     signal,
     ...target
   }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal">): Promise<Purged> {
-    const { volume, batons } = this.dependencies;
-    if (dryRun && (await openFormat(volume)).version === 1) {
-      const problem = "is not possible on a volume of format 1. `safefile prune` upgrades it, and removes nothing";
-      throw new ArgumentInvalidError({ field: "dry_run", problem });
-    }
+    const { batons } = this.dependencies;
+    const refusal = dryRun && (await this.upgrades.refusalOfDryRun("dry_run"));
+    if (refusal) throw refusal;
     if (!dryRun) await this.upgrade(signal);
     return await this.maintain("purge", signal, async (run) => {
       const settle = async (): Promise<void> => {
@@ -250,9 +238,9 @@ export class History {
 
   /** One periodic run. Every replica seals its segment, and the one on duty does the rest. True if it has left batons. */
   async tend(signal?: AbortSignal): Promise<boolean> {
-    const { dependencies, upgrades } = this;
-    if (!(await this.manifests.current()).name && !(await upgrades.isDue(2))) return false;
-    const isUpgradeDue = !dependencies.batons.cold.isOn && (await upgrades.isDue(3));
+    const { dependencies } = this;
+    const due = await this.upgrades.due();
+    if (due === "nothing") return false;
     await this.barrier.seal();
     // Only the replica that has met a damaged table knows of it.
     const hasMetDamage = dependencies.archive.tables.damageIn(this.manifests.known.manifest).length > 0;
@@ -273,14 +261,15 @@ export class History {
       if (packed.status === "rejected") throw packed.reason;
       return packed.value;
     });
-    if (isUpgradeDue) await this.upgrade(signal);
+    if (due === "upgrade") await this.upgrade(signal);
     return isBehind;
   }
 
-  /** Gives the volume format 3 now, unless it has that. Throws while an older version runs. */
-  upgrade(signal?: AbortSignal): Promise<void> {
+  /** Gives the volume the newest format now, unless it has that. Throws while an older version runs. */
+  async upgrade(signal?: AbortSignal): Promise<void> {
     const { dependencies, barrier } = this;
-    return this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
+    if (dependencies.batons.cold.isOn) return;
+    await this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
   }
 
   /** Packs all that is resolved, for a caller that waits. */
@@ -313,7 +302,7 @@ export class History {
   ): Promise<T> {
     const { dependencies } = this;
     return dependencies.scheduler.run(task, signal, async () => {
-      await upgrade(dependencies);
+      await upgradeTo2(dependencies);
       await dependencies.time.look();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });

@@ -1,5 +1,6 @@
 import type { Current } from "../history/manifest/manifests.js";
 import { isIncarnationId } from "../model/operation.js";
+import { allows } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";
@@ -20,7 +21,7 @@ export class Shipments {
     const { volume, archive, journals } = this.parts;
     const timeMs = await this.nowMs();
     const current = await archive.manifests.current();
-    if (current.manifest.format !== 3 || !current.manifest.heads) return undefined;
+    if (!allows(current.manifest, "headTables") || !current.manifest.heads) return undefined;
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId))
       for await (const _record of journals.scan(incarnation, archive.markOf(incarnation))) return undefined;
     // A scan passes over what was packed meanwhile.
@@ -30,8 +31,8 @@ export class Shipments {
 
   /** Has all replicas end their journals at one instant, as a snapshot does, and packs up to there. */
   async take(signal: AbortSignal): Promise<Shipment> {
-    const { history, batons } = this.parts;
-    if (!batons.cold.isOn || !history.manifests.known.name) await history.upgrade(signal);
+    const { history } = this.parts;
+    await history.upgrade(signal);
     const timeMs = await this.nowMs();
     let taken = history.manifests.known;
     await history.snapshotting.instants.take({

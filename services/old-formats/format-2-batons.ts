@@ -1,8 +1,17 @@
 /** The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others. */
 import { isOperationId, NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
-import { type Baton, batonDirectory, batonName, isPathHash, newestBaton, shardOf } from "../storage/protocol/baton.js";
-import { BatonFiles, type Claiming, claimed, LOOKS_MAX } from "../storage/protocol/baton-files.js";
+import {
+  type Baton,
+  batonDirectory,
+  batonName,
+  isPathHash,
+  newestBaton,
+  type Place,
+  shardOf,
+  shardsAmong,
+} from "../storage/protocol/baton.js";
+import { BatonFiles, type BatonLayout, type Claiming, claimed, LOOKS_MAX } from "../storage/protocol/baton-files.js";
 import type { Disk } from "../volume/disk.js";
 import { codeOf, type Name, succeeded, unless } from "../volume/volume.js";
 
@@ -21,11 +30,16 @@ const firstBaton = (hash: PathHash): Baton => ({
 });
 
 /** Keeps no state, so it also runs on the volume's thread. */
-export class Format2Batons {
+export class Format2Batons implements BatonLayout {
+  readonly isLasting = false;
   private readonly files: BatonFiles;
 
   constructor(private readonly disk: Disk) {
     this.files = new BatonFiles(disk);
+  }
+
+  placeOf(hash: PathHash): Place {
+    return { hash, isFormat2: true };
   }
 
   /** As `BatonFiles.take`. A path without a baton gets its first one, from a file that is named after `maker`. */
@@ -42,10 +56,26 @@ export class Format2Batons {
   async look(hash: PathHash): Promise<Baton | undefined> {
     for (let look = 1; ; look++) {
       const names = (await this.disk.list(this.disk.control(directoryOf(hash)))) ?? [];
-      const baton = newestBaton({ hash, isFormat2: true }, names);
+      const baton = newestBaton(this.placeOf(hash), names);
       // `.born` says that there is a baton, so this listing most likely ran beside its rename.
       if (baton || look === LOOKS_MAX || !names.includes(`${hash}.born`)) return baton;
     }
+  }
+
+  async inList(hash: PathHash, names: readonly string[]) {
+    return newestBaton(this.placeOf(hash), names) ?? (names.includes(`${hash}.born`) ? undefined : "none");
+  }
+
+  async *below(shard: string): AsyncGenerator<Baton> {
+    const list = async () => await this.disk.list(this.disk.control(shard));
+    for (const directory of shardsAmong(shard, await unless(["ENOTDIR"], list())))
+      yield* (await unless(["ENOTDIR"], this.allIn(directory))) ?? [];
+  }
+
+  absent(): undefined {}
+
+  mend(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void> {
+    return seen ? this.keepBorn(hash) : this.createAgain(maker(), hash);
   }
 
   /** The batons in one of their directories. */
@@ -54,7 +84,7 @@ export class Format2Batons {
     const found: Baton[] = [];
     for (const hash of new Set(names.map((name) => name.slice(0, name.indexOf("."))).filter(isPathHash))) {
       // The listing may have run beside a rename.
-      const baton = newestBaton({ hash, isFormat2: true }, names) ?? (await this.look(hash));
+      const baton = newestBaton(this.placeOf(hash), names) ?? (await this.look(hash));
       if (baton) found.push(baton);
     }
     return found;
@@ -84,7 +114,7 @@ export class Format2Batons {
   }
 
   /** Replaces a lost baton. `.born` says that there was one, so that goes first, and only one replica can move it. */
-  async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
+  private async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
     const { disk } = this;
     await this.createFirst(operation, hash);
     if (await this.look(hash)) return;

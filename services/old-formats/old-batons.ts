@@ -3,29 +3,22 @@
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { eachOf } from "../model/each.js";
 import { NO_OPERATION } from "../model/operation.js";
-import { batonName } from "../storage/protocol/baton.js";
+import { batonName, shardsAmong } from "../storage/protocol/baton.js";
 import { GONE } from "../storage/protocol/baton-files.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { succeeded } from "../volume/volume.js";
 
 const PARALLEL = 16;
 
-const directoriesIn = (directory: string, names: readonly string[]): string[] =>
-  names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
-
 /** The highest epoch that any of them had when this call began. */
 export async function highestOldEpoch(dependencies: HistoryDependencies, signal?: AbortSignal): Promise<number> {
   const { volume } = dependencies;
   let highest = 0;
-  for (const shard of directoriesIn("batons", await namesIn(volume, "batons")))
-    await eachOf(
-      directoriesIn(shard, (await volume.list(volume.control(shard))) ?? []),
-      PARALLEL,
-      async (directory) => {
-        signal?.throwIfAborted();
-        for (const { epoch } of await dependencies.batons.format2.allIn(directory)) highest = Math.max(highest, epoch);
-      },
-    );
+  for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
+    await eachOf(shardsAmong(shard, await volume.list(volume.control(shard))), PARALLEL, async (directory) => {
+      signal?.throwIfAborted();
+      for (const { epoch } of await dependencies.batons.format2.allIn(directory)) highest = Math.max(highest, epoch);
+    });
   return highest;
 }
 
@@ -40,7 +33,7 @@ export async function removeOldBatons(
   signal?: AbortSignal,
 ): Promise<void> {
   const { volume, archive, warn } = dependencies;
-  const directories = directoriesIn(shard, names);
+  const directories = shardsAmong(shard, names);
   if (directories.length === 0) return;
   await archive.manifests.durable();
   await eachOf(directories, PARALLEL, async (directory) => {

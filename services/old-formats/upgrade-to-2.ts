@@ -1,17 +1,16 @@
-import { OlderReplicaError } from "../errors/index.js";
-import { olderMember } from "../history/coordination/members.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { assertCurrent } from "../history/manifest/evidence.js";
+import { beginHistory } from "../history/manifest/first-manifest.js";
 import { EMPTY } from "../history/manifest/manifest.js";
-import type { Manifests } from "../history/manifest/manifests.js";
 import { DEFAULT_POLICY, type Policy } from "../history/manifest/policy.js";
-import { type IncarnationId, isIncarnationId } from "../model/operation.js";
-import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
+import { isIncarnationId } from "../model/operation.js";
+import { openFormat, UPGRADED } from "../storage/protocol/format.js";
 import { DoubtError } from "../storage/protocol/found.js";
 import { formatKnownTo } from "../storage/protocol/incarnation.js";
-import { namesIn } from "../storage/protocol/names.js";
-import { Generations } from "../storage/recovery/generations.js";
-import type { Volume } from "../volume/volume.js";
+import { namesIn, removeTree } from "../storage/protocol/names.js";
+import { MOVED } from "../storage/recovery/generations.js";
+import { succeeded, type Volume } from "../volume/volume.js";
+import { refuseOlder, upgradeFormat } from "./older-versions.js";
 
 /** Whether the volume was made with format 1. */
 export async function isFromFormat1(volume: Volume): Promise<boolean> {
@@ -26,14 +25,6 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
   (await isFromFormat1(volume)) || (await namesIn(volume, "closed")).length > 0 ? [] : [DEFAULT_POLICY];
 
-/** Gives a new volume of format 3 its first manifest. That comes before its first journal. */
-export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
-  if ((await manifests.current()).name || (await openFormat(volume)).version < 3) return;
-  await assertCurrent(volume, manifests);
-  await manifests.create({ ...EMPTY, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
-  await manifests.current();
-}
-
 /**
  * Gives the volume format 2 and its first manifest, unless it has one. Any replica may repeat this after any step.
  *
@@ -41,7 +32,7 @@ export async function beginHistory(volume: Volume, manifests: Manifests): Promis
  * registers in `incarnations/`, and then needs `generations/`. These steps go in the same order but for the last two:
  * so it refuses the format, or finds no `generations/`, or is seen by the last look.
  */
-export async function upgrade({
+export async function upgradeTo2({
   volume,
   incarnation,
   archive: { manifests },
@@ -54,7 +45,7 @@ export async function upgrade({
   if (await isFromFormat1(volume)) {
     await refuseOlder(volume, 2);
     await upgradeFormat(volume, incarnation.nextOperation(), 2);
-    await new Generations(volume).move();
+    await moveGenerations(volume);
     await refuseOlder(volume, 2);
     for (const journal of (await namesIn(volume, "journal")).filter(isIncarnationId))
       if ((await formatKnownTo(volume, journal)) < 2) sharing.push(journal);
@@ -67,9 +58,17 @@ export async function upgrade({
   warn("the volume has no retention policy", new DoubtError(message));
 }
 
-export async function refuseOlder(volume: Volume, format: 2 | 3, members?: readonly IncarnationId[]): Promise<void> {
-  const older = await olderMember(volume, format, members);
-  if (!older) return;
-  const what = `${format === 2 ? "Pins and retention need" : "This needs"} format ${format}, and the replica ${older} runs a version that cannot read it.`;
-  throw new OlderReplicaError(what);
+/**
+ * Takes `generations/` away, without which no version that knows only format 1 starts. A rename would not do: a
+ * network client that has the directory cached would go on using it.
+ */
+async function moveGenerations(volume: Volume): Promise<void> {
+  await succeeded(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);
+  for (const name of (await volume.list(volume.control("generations"))) ?? [])
+    await succeeded(volume.createWith(volume.control(`${MOVED}/${name}`), "", true), ["EEXIST"]);
+  for (const directory of [MOVED, "."]) await volume.syncDirectory(volume.control(directory));
+  await removeTree(volume, "generations");
+  // Throws if a name has come meanwhile.
+  await succeeded(volume.removeDirectory(volume.control("generations")), ["ENOENT"]);
+  await volume.syncDirectory(volume.control("."));
 }

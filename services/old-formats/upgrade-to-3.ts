@@ -3,10 +3,11 @@ import { type Barrier, endPause } from "../history/coordination/barrier.js";
 import { PAUSE_MS_MAX } from "../history/coordination/cold-heads.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { buildHeads } from "../history/writers/build.js";
-import { membersOf, moveMembers } from "../storage/journal/members.js";
-import { upgradeFormat } from "../storage/protocol/format.js";
+import type { IncarnationId } from "../model/operation.js";
+import { MEMBER_DIRECTORIES, membersOf } from "../storage/journal/members.js";
+import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { highestOldEpoch } from "./old-batons.js";
-import { refuseOlder } from "./upgrade-to-2.js";
+import { refuseOlder, upgradeFormat } from "./older-versions.js";
 
 /** No path changes its owner this often: each time takes a rename and a trip through a replica's event loop. */
 const EPOCHS_PER_MS = 50;
@@ -72,4 +73,21 @@ async function shutOutOlder({ volume, incarnation }: HistoryDependencies): Promi
   }
   const what = "The upgrade to format 3 waits, because .safefile/incarnations does not become empty.";
   throw new VolumeUnavailableError(undefined, what, {}, "remove what is no replica's file from it, then try again");
+}
+
+/**
+ * Moves the files of `members`, and removes `incarnations/`, without which no version of format 2 begins a change.
+ * False while the file of another incarnation is there.
+ */
+async function moveMembers(volume: Volume, members: readonly IncarnationId[]): Promise<boolean> {
+  const [first, moved] = MEMBER_DIRECTORIES;
+  await succeeded(volume.makeDirectory(volume.control(moved)), ["EEXIST"]);
+  await volume.syncDirectory(volume.control("."));
+  for (const id of members)
+    await succeeded(volume.rename(volume.control(`${first}/${id}`), volume.control(`${moved}/${id}`)), ["ENOENT"]);
+  await volume.syncDirectory(volume.control(moved));
+  const removing = unless(["ENOENT"], volume.removeDirectory(volume.control(first)));
+  if (!(await succeeded(removing, ["ENOTEMPTY", "EEXIST"]))) return false;
+  await volume.syncDirectory(volume.control("."));
+  return true;
 }

@@ -1,16 +1,44 @@
-import { olderMember } from "../history/coordination/members.js";
+import { ArgumentInvalidError } from "../errors/index.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { openFormat } from "../storage/protocol/format.js";
+import { olderMember } from "./older-versions.js";
+import { isFromFormat1 } from "./upgrade-to-2.js";
 
-/** Says when a volume is upgraded although no call needs that. */
+/** By the field of the request. */
+const NO_DRY_RUN = {
+  policies:
+    "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses",
+  dry_run: "is not possible on a volume of format 1. `safefile prune` upgrades it, and removes nothing",
+};
+
+/** Says when a volume is upgraded although no call needs that, and which calls must not upgrade it. None can be undone. */
 export class Upgrades {
   /** By the monotonic clock: when an older version was last seen, or this replica began. */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
+  /** Whether a first manifest would shut out older versions. Such a volume has no policy. */
+  async isUntouched(): Promise<boolean> {
+    const { archive, volume } = this.dependencies;
+    return !(await archive.manifests.current()).name && (await isFromFormat1(volume));
+  }
+
+  /** The refusal of a dry run that would have to upgrade the volume. */
+  async refusalOfDryRun(field: keyof typeof NO_DRY_RUN): Promise<Error | undefined> {
+    const { version } = await openFormat(this.dependencies.volume);
+    return version === 1 ? new ArgumentInvalidError({ field, problem: NO_DRY_RUN[field] }) : undefined;
+  }
+
+  /** What a periodic run may do: nothing, its own work, or that and then the upgrade to the newest format. */
+  async due(): Promise<"nothing" | "work" | "upgrade"> {
+    const { archive, batons } = this.dependencies;
+    if (!(await archive.manifests.current()).name && !(await this.isDue(2))) return "nothing";
+    return !batons.cold.isOn && (await this.isDue(3)) ? "upgrade" : "work";
+  }
+
   /** Whether all replicas have known `format` for `upgradeAfterMs`, or an upgrade to it has begun. */
-  async isDue(format: 2 | 3): Promise<boolean> {
+  private async isDue(format: 2 | 3): Promise<boolean> {
     const { volume, limits } = this.dependencies;
     if (await olderMember(volume, format)) {
       this.olderMs[format] = performance.now();

@@ -29,7 +29,7 @@ export class PackedHeads {
   /** The newest change of `path` when this object was first asked, or a later one; undefined unless that is packed. */
   async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
     const { archive, journals } = this.parts;
-    if (path === "" || !archive.isFormat3) return undefined;
+    if (path === "" || !archive.allows("headTables")) return undefined;
     // The journals first: what leaves them meanwhile is in the tables by then.
     this.unpacked ??= journals.unpacked.paths().then((paths) => new Set(paths));
     return (await this.unpacked).has(path) ? undefined : await archive.headOf(path).catch(ignoreDamage);
@@ -52,7 +52,7 @@ export class PackedHeads {
   async heldNothingBelow({ path, live }: Node, point: Point, signal: AbortSignal): Promise<boolean> {
     const { archive, journals } = this.parts;
     // Only a walk finds live files without a history.
-    if (live || !archive.isFormat3) return false;
+    if (live || !archive.allows("headTables")) return false;
     const untilMs = performance.now() + PASS_MS_MAX;
     const generation = await archive.refresh();
     const isEmpty = async (): Promise<boolean> => {

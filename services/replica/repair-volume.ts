@@ -14,6 +14,7 @@ import { MirrorRepair } from "../mirror/repair.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../mirror/stores/store.js";
 import type { OperationId } from "../model/operation.js";
+import { formatAllows } from "../old-formats/capabilities.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { type Format, wasServed } from "../storage/protocol/format.js";
 import { makeDirectories, missingDirectories } from "../storage/recovery/directories.js";
@@ -134,7 +135,7 @@ async function fetchFromMirror(
   { volume, format, options, report, packs, store }: Work,
   nextOperation: () => OperationId,
 ) {
-  if (!store || format.version < 3) return;
+  if (!store || !formatAllows(format, "mirror")) return;
   const steps = { ...options, nextOperation, step: report.step.bind(report) };
   const mirror = new MirrorRepair(packs, new MirrorReader(store, packs.keys), steps);
   try {

@@ -23,7 +23,7 @@ export async function hasRights(
  * about plain files must neither bring about an upgrade that cannot be taken back, nor fail beside an older replica.
  */
 export function whyNotInPlace({ journals }: Pick<RestoreDependencies, "journals">, mode = 0): string | undefined {
-  if (journals.packed.isFormat3) return undefined;
+  if (journals.packed.allows("directoryRights")) return undefined;
   const bits = mode.toString(8).padStart(4, "0");
   return `It had other rights then, with mode ${bits}. Set them by hand: only a volume of format 3 restores them.`;
 }

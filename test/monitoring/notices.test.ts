@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { errnoError } from "../../services/errors/index.js";
 import type { IncarnationId } from "../../services/model/operation.js";
 import { Ledger } from "../../services/monitoring/incidents/ledger.js";
-import { refuseOlder } from "../../services/old-formats/upgrade-to-2.js";
+import { refuseOlder } from "../../services/old-formats/older-versions.js";
 import { Notices } from "../../services/replica/notices.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";

@@ -44,7 +44,7 @@ export class Captures {
     this.running += 1;
     try {
       await dependencies.archive.refresh();
-      if (!dependencies.batons.cold.isOn) await dependencies.history.upgrade(request.signal);
+      await dependencies.history.upgrade(request.signal);
       await tidings.catchUp();
       await this.retryClaims(request.tree);
       return await new CaptureRun(dependencies, comparison, request, tidings, () => this.running).run();

@@ -3,6 +3,7 @@ import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, HistoryDamagedError } from "../../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import type { Scanned } from "../../storage/journal/scans.js";
@@ -110,7 +111,7 @@ export class Compaction {
     for (const portion of portions) if (!(await this.take(portion, known, batch))) this.targets.delete(portion.target);
     const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
     const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.throttle);
-    if (manifest.format === 3) await this.close(batch, read, manifest, heads);
+    if (allows(manifest, "closedCuts")) await this.close(batch, read, manifest, heads);
     const records = batch.committed.map(({ record }) => record);
     for (const incarnation of await withLostBases(this.dependencies, manifest, records, heads))
       await keepUnrecorded(this.dependencies, incarnation);
@@ -184,7 +185,7 @@ export class Compaction {
   private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
     const { store, warn } = this.dependencies;
     const damaged: string[] = [];
-    const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
+    const generation = allows(manifest, "closedCuts") ? manifest.generation + 1 : 0;
     const changes = committed.flatMap(({ record }) =>
       record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
     );

@@ -1,5 +1,6 @@
 import type { FilePath } from "../../model/path.js";
 import { leavesNothing } from "../../model/record.js";
+import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isFull } from "../../volume/spending.js";
 import { Offer } from "../coordination/offer.js";
@@ -79,7 +80,7 @@ export class Erasing {
     const { run } = this;
     const failures: unknown[] = [];
     const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
-    while (queue.length > 0 && (await this.manifest()).epochFloor !== undefined)
+    while (queue.length > 0 && hasColdPaths(await this.manifest()))
       await run.withRetries(() =>
         run.steps.run(async () => {
           const offered = queue.slice(0, run.steps.isTight ? OFFERED_TIGHT_MAX : OFFERED_MAX);

@@ -4,18 +4,15 @@
  * last lost change of each path, and then the record that builds on it does.
  */
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
 import { gapAt, type HeadEntry } from "../../storage/journal/packed.js";
-import { batonsIn } from "../../storage/protocol/baton.js";
+import { shardsAmong } from "../../storage/protocol/baton.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { unless, type Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
-
-const SHARD = /^[0-9a-f]{2}$/;
-const HASH_LETTERS = 40;
 
 /** Those that have lost a base of `records`. Once these are packed, `hasLostEnd` no longer sees that. */
 export async function withLostBases(
@@ -26,7 +23,7 @@ export async function withLostBases(
 ): Promise<Set<IncarnationId>> {
   const own = new Set(records.map(({ operation }) => operation));
   // Only a closed cut has all its bases in packs (H12).
-  const holder = manifest.format === 3 ? archive : journals;
+  const holder = allows(manifest, "closedCuts") ? archive : journals;
   const found = new Set<IncarnationId>();
   for (const { changes } of records)
     for (const { path, baseOperation: base, baseRevision } of changes) {
@@ -45,7 +42,9 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
   const isLost = async (operation: OperationId): Promise<boolean> =>
     operation.startsWith(incarnation) && !(await archive.find(operation).catch(ignoreDamage));
   // The batons come first: one gives up its last operation only after a record has that as its base.
-  for await (const last of lastOperations(volume, !batons.cold.isOn)) if (await isLost(last)) return true;
+  const { layout } = batons;
+  for (const shard of shardsAmong("batons", await namesIn(volume, "batons")))
+    for await (const { last } of layout.below(shard)) if (await isLost(last)) return true;
   const isBuiltOn = async (other: IncarnationId): Promise<boolean> => {
     // Retention may have removed the base of a change that was stopped.
     for await (const scanned of journals.scan(other))
@@ -55,16 +54,4 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
   };
   for (const other of await journals.incarnations()) if (await isBuiltOn(other).catch(ignoreDamage)) return true;
   return false;
-}
-
-async function* lastOperations(volume: Volume, isFormat2: boolean): AsyncGenerator<OperationId> {
-  const list = async (name: string) => (await unless(["ENOTDIR"], volume.list(volume.control(name)))) ?? [];
-  for (const shard of (await namesIn(volume, "batons")).filter((name) => SHARD.test(name)))
-    for (const leaf of (await list(`batons/${shard}`)).filter((name) => SHARD.test(name) === isFormat2))
-      for (const name of await list(`batons/${shard}/${leaf}`)) {
-        const place = isFormat2
-          ? { hash: name.slice(0, HASH_LETTERS) as PathHash, isFormat2 }
-          : { hash: leaf as PathHash };
-        for (const { last } of batonsIn(place, [name])) yield last;
-      }
 }

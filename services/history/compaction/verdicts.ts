@@ -3,7 +3,6 @@ import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { Serial } from "../../model/serial.js";
-import { coldBaton } from "../../storage/protocol/baton.js";
 import { type Baton, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -154,10 +153,10 @@ export class Verdicts {
   private async begin(path: FilePath, recorded?: OperationId): Promise<Walk | undefined> {
     this.signal?.throwIfAborted();
     const { batons } = this.dependencies;
-    const none = batons.cold.isOn ? coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 }) : undefined;
-    const baton = (await batons.look(path, () => recorded)) ?? none;
+    const { layout } = batons;
+    const baton = (await batons.look(path, () => recorded)) ?? layout.absent(pathHash(path));
     // The upgrade would drop the baton of an unfinished repair once its records are packed.
-    if (!baton || (baton.isFormat2 && isRedo(baton.owner) && !isFinished(baton))) return undefined;
+    if (!baton || (!layout.isLasting && isRedo(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };
   }

@@ -2,13 +2,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { SingleFlight } from "../../model/serial.js";
-import { beginHistory } from "../../old-formats/upgrade-to-2.js";
+import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Volume } from "../../volume/volume.js";
 import { Claims } from "../claims/claims.js";
+import { beginHistory } from "../manifest/first-manifest.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { batonOfManifest } from "../manifest/manifests.js";
 import { claimAt, isClaimed } from "../manifest/tree-claim.js";
@@ -43,7 +44,7 @@ export class ColdHeads implements ColdPaths {
   }
 
   get isOn(): boolean {
-    return this.known.epochFloor !== undefined;
+    return hasColdPaths(this.known);
   }
 
   get barrier(): number {
@@ -61,7 +62,11 @@ export class ColdHeads implements ColdPaths {
 
   /** A journal without a manifest proves that the manifest is lost, so a new volume that was full gets that first. */
   async beforeJournal(): Promise<void> {
-    if (!this.hasJoined && !this.archive.manifests.known.name && (await openFormat(this.volume)).version >= 3)
+    if (
+      !this.hasJoined &&
+      !this.archive.manifests.known.name &&
+      formatAllows(await openFormat(this.volume), "manifestFirst")
+    )
       await this.join();
   }
 

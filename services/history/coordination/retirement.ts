@@ -1,6 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
+import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { removeOldBatons } from "../../old-formats/old-batons.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import {
@@ -12,6 +13,7 @@ import {
   isPathHash,
   isWaiting,
   newestBaton,
+  shardsAmong,
 } from "../../storage/protocol/baton.js";
 import { GONE } from "../../storage/protocol/baton-files.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -145,14 +147,14 @@ export class Retirement {
 
   private async begin(signal?: AbortSignal): Promise<Round | undefined> {
     const { volume, archive } = this.dependencies;
-    if ((await archive.manifests.current()).manifest.epochFloor === undefined) return undefined;
-    const all = (await namesIn(volume, "batons")).filter((name) => /^[0-9a-f]{2}$/.test(name)).sort();
+    if (!hasColdPaths((await archive.manifests.current()).manifest)) return undefined;
+    const all = shardsAmong("batons", await namesIn(volume, "batons")).sort();
     const noted: Noted[] = [];
     const shards: string[] = [];
     let highest = 0;
     while (shards.length < all.length && noted.length < PATHS_MAX) {
       signal?.throwIfAborted();
-      const shard = `batons/${all[this.nextShard++ % all.length]}`;
+      const shard = all[this.nextShard++ % all.length] as string;
       shards.push(shard);
       const names = await this.list(shard);
       await removeOldBatons(this.dependencies, shard, names, signal);

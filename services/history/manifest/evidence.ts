@@ -1,4 +1,5 @@
 /** What the files of a volume prove about its manifest (I19). */
+import { formatAllows } from "../../old-formats/capabilities.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Volume } from "../../volume/volume.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
@@ -37,8 +38,6 @@ export async function assertCurrent(volume: Volume, manifests: Manifests): Promi
   if (epoch < least.epoch) manifests.refuse(epoch, `it is number ${epoch}, and number ${least.epoch} has counted`);
 }
 
-/** A volume of format 3 gets its manifest before its first journal. */
 async function hadManifest(volume: Volume): Promise<boolean> {
-  if ((await openFormat(volume)).version < 3) return false;
-  return (await list(volume, "journal")).length > 0;
+  return formatAllows(await openFormat(volume), "manifestFirst") && (await list(volume, "journal")).length > 0;
 }

@@ -5,6 +5,7 @@
 import { movesIn } from "../../model/move.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "./carried-policies.js";
@@ -42,7 +43,7 @@ export async function carryPolicies(
     if (carried === now.policies) return undefined;
     // The note keeps compaction from bringing back a policy that an administrator has removed since.
     const carriedMoves = [...(now.carriedMoves ?? []), operation].slice(-NOTED_MAX);
-    return { ...now, policies: carried, ...(now.format === 3 && { carriedMoves }) };
+    return { ...now, policies: carried, ...(allows(now, "carriedMoves") && { carriedMoves }) };
   });
 }
 

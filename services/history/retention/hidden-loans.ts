@@ -1,3 +1,4 @@
+import { allows } from "../../old-formats/capabilities.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
@@ -18,7 +19,7 @@ export class HiddenLoans {
   async lendersAmong(manifest: Manifest, expired: readonly Expired[], stretches: readonly Stretch[]) {
     const lenders = new Set<Expired>();
     const large = expired.filter(({ sizeBytes }) => sizeBytes > this.dependencies.limits.inlineBytesMax);
-    if (manifest.format !== 3 || large.length === 0) return lenders;
+    if (!allows(manifest, "loans") || large.length === 0) return lenders;
     const byFirst = new Map(stretches.map((each) => [each.first, each]));
     const borrowing = manifest.packs.filter(({ hasLoans }) => hasLoans !== false);
     for (const change of large) {

@@ -1,6 +1,7 @@
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
+import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -66,8 +67,8 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
  * and will never be packed, so retention goes on above it (I18).
  */
 export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonly Stretch[]): Expired[] {
-  // The upgrade has packed all that came before closed cuts by the time it sets this floor.
-  const isAllClosed = manifest.epochFloor !== undefined;
+  // By then the upgrade has packed all that came before closed cuts.
+  const isAllClosed = hasColdPaths(manifest);
   let packedLast = 0;
   for (const { first, last, isClosed } of stretches.toSorted((left, right) => left.first - right.first)) {
     if (first > packedLast + 1 && !isClosed && !isAllClosed) break;

@@ -1,5 +1,6 @@
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { expiredOf, policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
@@ -23,7 +24,7 @@ export function expiredUnpacked<Each extends Change>(
   { tree, nowMs }: { readonly tree: string; readonly nowMs: number },
 ): Map<Each, Expired> {
   const found = new Map<Each, Expired>();
-  if (manifest.format !== 3 || manifest.sharing.length > 0) return found;
+  if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
   // Only a rewrite hands the bytes of a lender over, and a move borrows from another path.
   if ([...paths.values()].some((changes) => changes.some(isBorrowing))) return found;
   const isProtected = protectionOf(manifest);

@@ -51,8 +51,8 @@ export class Snapshots {
     left: Pick<Snapshot, "uncaptured" | "leftOut">,
     { signal }: Pick<InstantSteps, "signal"> = {},
   ): Promise<Snapshot> {
-    const { volume, incarnation, time, batons } = this.dependencies;
-    if (!batons.cold.isOn) await this.upkeep.upgrade(signal);
+    const { volume, incarnation, time } = this.dependencies;
+    await this.upkeep.upgrade(signal);
     // Expiry goes by the earlier of these clocks. So one that is behind must not date the snapshot.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;

@@ -5,6 +5,7 @@ import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { allows, type Capability } from "../../old-formats/capabilities.js";
 import {
   type Gap,
   gapAt,
@@ -51,8 +52,8 @@ export class Archive implements Packed, PackedContents {
     return this.manifests.known.manifest;
   }
 
-  get isFormat3(): boolean {
-    return this.known.format === 3;
+  allows(capability: Capability): boolean {
+    return allows(this.known, capability);
   }
 
   get isInstantAhead(): boolean {

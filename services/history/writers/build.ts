@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
+import { allows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { laterOf, type Row } from "../heads/entry.js";
@@ -39,7 +40,7 @@ export async function buildHeads(dependencies: TableDependencies, options: Build
   await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false, options.lost ?? []);
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const { manifest } = await dependencies.archive.manifests.current();
-    assert(manifest.format === 3, "older versions know no head tables");
+    assert(allows(manifest, "headTables"), "older versions know no head tables");
     try {
       await build.catchUp(manifest);
       return await build.swapIn(manifest);

@@ -5,6 +5,7 @@
 
 import type { Content } from "../../model/content.js";
 import type { OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
@@ -25,19 +26,20 @@ export const hasObjects = ({ changes }: OperationRecord): boolean =>
 /** The object in which a content of a journal's record can stay; undefined if it has to be copied. */
 export async function objectToLeave(
   { store }: HistoryDependencies,
-  { format }: Manifest,
+  manifest: Manifest,
   { operation }: OperationRecord,
   content: Content,
 ): Promise<string | undefined> {
   const { body } = content;
-  if (format !== 3 || !("object" in body) || body.packed || content.sizeBytes === 0) return undefined;
+  if (!allows(manifest, "looseContents") || !("object" in body) || body.packed || content.sizeBytes === 0)
+    return undefined;
   return ownerOf(body.object)?.operation === operation && (await store.holds(content)) ? body.object : undefined;
 }
 
 /** Whether a pack of `manifest` needs `object`. The pack itself says so, also under a manifest that was made anew. */
 export async function isLoose({ archive }: HistoryDependencies, manifest: Manifest, object: string): Promise<boolean> {
   const owner = ownerOf(object);
-  if (!owner || manifest.format !== 3) return false;
+  if (!owner || !allows(manifest, "looseContents")) return false;
   const packs = packsOf(manifest, owner.operation);
   try {
     const change = (await archive.receipt(manifest, owner.operation))?.changes[owner.part];

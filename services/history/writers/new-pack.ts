@@ -112,7 +112,7 @@ export class NewPack implements AsyncDisposable {
       operation,
       level,
       throttle,
-      hasParity: dependencies.archive.isFormat3,
+      hasParity: dependencies.archive.allows("parity"),
     };
     return new NewPack(
       dependencies,
@@ -182,7 +182,7 @@ export class NewPack implements AsyncDisposable {
       ...removed.map((each) => ({ ...each, isRemoved: true })),
     ];
     const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
-    const periods = this.dependencies.archive.isFormat3 ? periodsOf(changes) : [];
+    const periods = this.dependencies.archive.allows("packSummaries") ? periodsOf(changes) : [];
     await this.writer.addPath({ path, ranges, periods, changes });
     if (ranges[0]?.first === 1) this.counts.paths += 1;
     for (const { first, last, isRemoved } of ranges) if (!isRemoved) this.counts.revisions += last - first + 1;
@@ -219,8 +219,11 @@ export class NewPack implements AsyncDisposable {
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
       ...(this.largeMs !== undefined && { largeMs: this.largeMs }),
       ...(this.expired && { expired: this.expired }),
-      ...(this.dependencies.archive.isFormat3 && { hasLoans: this.hasLoans, counts: this.counts }),
-      ...(this.dependencies.archive.isFormat3 && this.times && { times: this.times }),
+      ...(this.dependencies.archive.allows("packSummaries") && {
+        hasLoans: this.hasLoans,
+        counts: this.counts,
+        ...(this.times && { times: this.times }),
+      }),
       spans: this.spans,
       writtenMs: this.nowMs,
     };

@@ -45,7 +45,7 @@ export class Coverage {
 
   /** Whether the volume has head tables, and no version that expects all revisions in Redis. By the last look. */
   get isBounded(): boolean {
-    return this.packed.isFormat3;
+    return this.packed.allows("boundedIndex");
   }
 
   /** Makes Redis cover the manifest, unless the index is missing, and returns its generation. */

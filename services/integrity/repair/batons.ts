@@ -1,12 +1,11 @@
 /** Replaces batons that are lost, or older than the records of their paths. */
 
-import { isRedo, NO_OPERATION, partsOf } from "../../model/operation.js";
+import { isRedo, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
-import { Format2Batons } from "../../old-formats/format-2-batons.js";
-import { type Baton, batonDirectory, batonName, isFinished } from "../../storage/protocol/baton.js";
+import { remakeOldBaton } from "../../old-formats/baton-repair.js";
+import { hasColdPaths } from "../../old-formats/capabilities.js";
+import { type Baton, batonName, isFinished } from "../../storage/protocol/baton.js";
 import { keepFound } from "../../storage/protocol/found.js";
-import { makeDirectories } from "../../storage/recovery/directories.js";
-import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import { renameOnce } from "../../volume/repeats.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
@@ -25,10 +24,10 @@ export class BatonRepair {
     private readonly survey: Survey,
     private readonly closed: ReadonlySet<string>,
   ) {
-    const isFormat2 = survey.manifest.epochFloor === undefined;
+    const isCold = hasColdPaths(survey.manifest);
     for (const path of survey.paths) {
       const baton = survey.batons.get(pathHash(path))?.newest;
-      const isNeeded = isFormat2 || survey.unpackedOf(path).length > 0;
+      const isNeeded = !isCold || survey.unpackedOf(path).length > 0;
       if (baton ? this.isOutdated(path, baton) : isNeeded) this.paths.set(pathHash(path), path);
     }
   }
@@ -37,12 +36,12 @@ export class BatonRepair {
     return new BatonRepair(volume, survey, new Set(await listed(volume, "closed")));
   }
 
-  /** `mendLost` makes the batons of format 3 that are missing, as a replica does. */
+  /** `mendLost` makes the batons of hot paths that are missing, as a replica does. */
   async run(report: Report, mendLost: () => Promise<unknown>): Promise<void> {
     const { volume, survey, paths } = this;
-    const isFormat2 = survey.manifest.epochFloor === undefined;
+    const isCold = hasColdPaths(survey.manifest);
     // Such a `.born` would keep its path from ever getting a baton.
-    const stuck = [...survey.batons].filter(([hash, { newest }]) => isFormat2 && !newest && !paths.has(hash));
+    const stuck = [...survey.batons].filter(([hash, { newest }]) => !isCold && !newest && !paths.has(hash));
     if (stuck.length > 0)
       await report.step(`free ${counted(stuck.length, "path")} without a baton and without a record`, async () => {
         for (const file of stuck.flatMap(([, { files }]) => files)) await keepFound(volume, file);
@@ -56,9 +55,9 @@ export class BatonRepair {
         for (const [hash, path] of paths) {
           for (const file of survey.batons.get(hash)?.files ?? [])
             if (!file.endsWith(".born")) await keepFound(volume, file);
-          if (isFormat2) await this.makeFormat2(this.batonOf(path));
+          if (!isCold) await remakeOldBaton(volume, survey, path, (baton) => this.isClosed(baton));
         }
-        if (!isFormat2) await mendLost();
+        if (isCold) await mendLost();
       },
     );
   }
@@ -78,30 +77,6 @@ export class BatonRepair {
     // An incarnation is closed, and a record packed, only after their batons were passed on.
     const isRecorded = survey.journals.changesOf(path).some(({ operation }) => operation === baton.owner);
     return (isRecorded && this.isClosed(baton)) || survey.packs.paths.get(path)?.head?.operation === baton.owner;
-  }
-
-  /** The baton as the record with the highest epoch has left it. An open one is resolved by the next writer, as ever. */
-  private batonOf(path: FilePath): Baton {
-    const { survey } = this;
-    const place = { hash: pathHash(path), isFormat2: true } as const;
-    const packed = survey.packs.paths.get(path)?.head;
-    const [newest] = survey.unpackedOf(path).sort((left, right) => right.epoch - left.epoch);
-    const finished = (last = NO_OPERATION): Baton => {
-      return { ...place, epoch: survey.epochOf(path) + EPOCH_MARGIN, owner: last, last };
-    };
-    if (!newest || newest.epoch <= (packed?.epoch ?? 0)) return finished(packed?.operation);
-    if (survey.isAborted(newest.operation)) return finished(newest.baseOperation);
-    // No margin here: to a replay, a higher epoch would prove that this operation was stopped.
-    const open = { ...place, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
-    return this.isClosed(open) ? finished(newest.operation) : open;
-  }
-
-  private async makeFormat2(baton: Baton): Promise<void> {
-    const { volume } = this;
-    const directory = batonDirectory(baton);
-    await makeDirectories(volume, [directory.slice(0, directory.lastIndexOf("/")), directory]);
-    await volume.createWith(volume.control(batonName(baton)), "repaired", false);
-    await new Format2Batons(volume).keepBorn(baton.hash);
   }
 
   private isClosed({ owner }: Baton): boolean {

@@ -5,6 +5,7 @@ import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.j
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
+import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import type { Format } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
@@ -160,7 +161,10 @@ export class ManifestRepair {
 /** A volume of format 3 gets its first manifest before its first journal, and one of format 2 at some later time. */
 async function hadManifest(volume: Volume, { format, manifests, packs }: Findings): Promise<boolean> {
   if (manifests.epoch > 0 || packs.adopted.length > 0 || (await listed(volume, ".")).includes(HISTORY)) return true;
-  return format.version >= 3 && [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0;
+  return (
+    formatAllows(format, "manifestFirst") &&
+    [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0
+  );
 }
 
 async function rebuilt(volume: Volume, { format, manifests, packs, journals, tables }: Findings, isLost: boolean) {
@@ -172,7 +176,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
   } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
   const layouts = await batonLayouts(volume);
   // With old batons alone, an upgrade may not have ended. It is repeated then.
-  const isCold = older.epochFloor !== undefined || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
+  const isCold = hasColdPaths(older) || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
   const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
   const sharing: string[] = [];
   for (const incarnation of journals.journals.keys())

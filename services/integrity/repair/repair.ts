@@ -4,6 +4,7 @@ import { EMPTY } from "../../history/manifest/manifest.js";
 import type { Manifests } from "../../history/manifest/manifests.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
+import { allows, hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Format } from "../../storage/protocol/format.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
@@ -50,7 +51,7 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
     tables,
   });
   const { manifest = EMPTY, isLost } = manifestRepair;
-  const isCold = manifest.epochFloor !== undefined;
+  const isCold = hasColdPaths(manifest);
   const survey = new Survey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
   const batonRepair = await BatonRepair.plan(volume, survey);
   const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
@@ -64,7 +65,7 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
     await manifests.update((now) => ({ ...now, epochFloor }));
     await batonRepair.raise(epochFloor);
   }
-  if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
+  if (allows(manifest, "headTables") && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
     const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
     // Their numbers must not be given again. A head that a journal still leads up to is packed once more.
     const lost = [...(manifest.heads ? [] : tables.lost.values())].filter(({ path, revision }) =>
@@ -79,7 +80,7 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
 async function highestEpoch(volume: Volume, survey: Survey, floors: readonly number[]): Promise<number> {
   let highest = Math.max(0, ...floors);
   for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));
-  const old = survey.manifest.epochFloor === undefined ? [] : (await surveyBatons(volume, 2)).values();
+  const old = hasColdPaths(survey.manifest) ? (await surveyBatons(volume, 2)).values() : [];
   for (const { newest } of [...survey.batons.values(), ...old]) highest = Math.max(highest, newest?.epoch ?? 0);
   for (const { tokens } of await new LockRecords(volume).all()) highest = Math.max(highest, ...tokens);
   return highest;

@@ -2,10 +2,10 @@ import { hasContent, sameTarget, typeOfContent } from "../../model/link.js";
 import { isRedo, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
-import { type Baton, batonName, isFinished, isPathHash, isWaiting, newestBaton } from "../../storage/protocol/baton.js";
+import { type Baton, batonName, isFinished, isWaiting, shardsAmong } from "../../storage/protocol/baton.js";
 import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName } from "../../storage/protocol/names.js";
-import { codeOf, NotPlainError, unless } from "../../volume/volume.js";
+import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
 
@@ -22,7 +22,7 @@ export async function* checkBatons(
   known: ReadonlyMap<PathHash, FilePath>,
 ): AsyncGenerator<Finding> {
   const { volume, batons, journals } = scope;
-  for await (const baton of batonsBelow(scope, shard)) {
+  for await (const baton of batons.layout.below(shard)) {
     if (baton.last === NO_OPERATION) continue;
     const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
     if (path) {
@@ -31,19 +31,6 @@ export async function* checkBatons(
       const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
       yield { problem: "MISSING", message };
     }
-  }
-}
-
-async function* batonsBelow(scope: VerifyScope, shard: string): AsyncGenerator<Baton> {
-  const { volume, batons } = scope;
-  if (!batons.cold.isOn) {
-    for (const inner of await shardsIn(scope, shard)) yield* await batons.format2.allIn(inner);
-    return;
-  }
-  const list = async (name: string) => (await unless(["ENOTDIR"], volume.list(volume.control(name)))) ?? [];
-  for (const hash of (await list(shard)).filter(isPathHash)) {
-    const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
-    if (baton) yield baton;
   }
 }
 
@@ -56,8 +43,7 @@ export async function* checkLostBatons({ lostBatons, dryRun }: VerifyScope): Asy
 }
 
 export async function shardsIn({ volume }: VerifyScope, directory: string): Promise<string[]> {
-  const names = (await volume.list(volume.control(directory))) ?? [];
-  return names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
+  return shardsAmong(directory, await volume.list(volume.control(directory)));
 }
 
 async function pathOf({ journals }: VerifyScope, { hash, last }: Baton): Promise<FilePath | undefined> {

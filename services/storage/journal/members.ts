@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
-import { type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { type Name, type Stat, succeeded, type Volume } from "../../volume/volume.js";
 
 export const MEMBER_DIRECTORIES = ["incarnations", "members"] as const;
 
@@ -42,21 +42,4 @@ export async function membersOf(volume: Volume): Promise<IncarnationId[]> {
   for (const each of MEMBER_DIRECTORIES) lists.push(await volume.list(volume.control(each)));
   assert(lists.some(Boolean), ".safefile/incarnations is missing, so the volume is damaged");
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
-}
-
-/**
- * Moves the files of `members`, and removes `incarnations/`, without which no version of format 2 begins a change.
- * False while the file of another incarnation is there.
- */
-export async function moveMembers(volume: Volume, members: readonly IncarnationId[]): Promise<boolean> {
-  const [first, moved] = MEMBER_DIRECTORIES;
-  await succeeded(volume.makeDirectory(volume.control(moved)), ["EEXIST"]);
-  await volume.syncDirectory(volume.control("."));
-  for (const id of members)
-    await succeeded(volume.rename(volume.control(`${first}/${id}`), volume.control(`${moved}/${id}`)), ["ENOENT"]);
-  await volume.syncDirectory(volume.control(moved));
-  const removing = unless(["ENOENT"], volume.removeDirectory(volume.control(first)));
-  if (!(await succeeded(removing, ["ENOTEMPTY", "EEXIST"]))) return false;
-  await volume.syncDirectory(volume.control("."));
-  return true;
 }

@@ -1,6 +1,7 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import type { Capability } from "../../old-formats/capabilities.js";
 import type { Checkpoint } from "./record.js";
 
 /** Consecutive revisions of a path that retention has removed. All revisions before a gap are packed (H11). */
@@ -56,8 +57,8 @@ export interface HeadEntry extends PackedHead {
 
 /** The records that compaction has moved from journals into packs. Calls throw HistoryDamagedError. */
 export interface Packed {
-  /** Whether, at the last look, no version that knows only format 2 can run. Nothing of format 3 is written before. */
-  readonly isFormat3: boolean;
+  /** By the last look. */
+  allows(capability: Capability): boolean;
   /** Whether the last look found an instant that is not struck yet. Then each record needs a look of its own. */
   readonly isInstantAhead: boolean;
   /** The number that the last look found. */
@@ -116,7 +117,7 @@ async function* nothing(): AsyncGenerator<never> {}
 
 /** For readers of journals alone. */
 export const NOTHING_PACKED: Packed = {
-  isFormat3: false,
+  allows: () => false,
   isInstantAhead: false,
   generation: 0,
   refresh: async () => 0,

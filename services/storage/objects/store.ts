@@ -3,6 +3,7 @@ import { BackupVersionError } from "../../errors/index.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/loan.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
+import type { Capability } from "../../old-formats/capabilities.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
@@ -15,7 +16,7 @@ export { ContentCorruptError };
 
 /** The contents that compaction has moved into packs, also those whose body still names an object. */
 export interface PackedContents {
-  readonly isFormat3: boolean;
+  allows(capability: Capability): boolean;
   /** Returns a number that grows when the packs change. */
   refresh(): Promise<number>;
   holds(content: Content): Promise<boolean>;
@@ -45,9 +46,8 @@ export class Store {
     this.chains.clear();
   }
 
-  /** Older versions know no loans and no links. */
-  get isFormat3(): boolean {
-    return this.packed.isFormat3;
+  allows(capability: Capability): boolean {
+    return this.packed.allows(capability);
   }
 
   /** Through how many records a content borrows; "scattered" if nothing more should borrow from it. */
@@ -64,7 +64,7 @@ export class Store {
 
   /** The checksums for the body of a new object with the bytes of `file`, in a record with `paths` paths. */
   async sumsOf(file: Handle, sizeBytes: number, paths: number): Promise<Pick<ObjectBody, "sums">> {
-    const sums = this.packed.isFormat3 && (await blockSumsOf(readHandle(file, 0, sizeBytes), sizeBytes, paths));
+    const sums = this.allows("blockSums") && (await blockSumsOf(readHandle(file, 0, sizeBytes), sizeBytes, paths));
     return sums ? { sums } : {};
   }
 

@@ -1,5 +1,5 @@
 import type { OperationId } from "../../model/operation.js";
-import type { PathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/path.js";
 import type { Disk } from "../../volume/disk.js";
 import { codeOf, succeeded } from "../../volume/volume.js";
 import {
@@ -9,7 +9,9 @@ import {
   batonName,
   type ColdHead,
   coldBaton,
+  type Hint,
   newestBaton,
+  type Place,
   shardOf,
 } from "./baton.js";
 
@@ -33,6 +35,28 @@ export interface Warming {
   blankId(): `${OperationId}.${number}`;
   /** Called once a blank baton was seen. It must look at the manifest then, and not before. Undefined declines. */
   headNow(): Promise<ColdHead | undefined>;
+}
+
+/** Where the batons of a volume lie, and what it means that a path has none. The upgrade to format 3 swaps it. */
+export interface BatonLayout {
+  /** False if an upgrade will drop these batons. Then none may hold anything that the packs lack. */
+  readonly isLasting: boolean;
+  placeOf(hash: PathHash): Place;
+  take(
+    hash: PathHash,
+    maker: () => OperationId,
+    claim: Claiming,
+    path: FilePath,
+    hint?: Hint,
+  ): Promise<Baton | undefined>;
+  look(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined>;
+  /** What one listing of the baton's directory tells: "none" for a path without a history, undefined for nothing. */
+  inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
+  below(shard: string): AsyncIterable<Baton>;
+  /** What stands for the baton of a path that has records, where `look` finds nothing. Undefined if it is lost then. */
+  absent(hash: PathHash): Baton | undefined;
+  /** After a power cut: makes again what a path has lost of its files. */
+  mend?(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void>;
 }
 
 export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton {

@@ -39,6 +39,9 @@ export interface ColdHead {
   readonly epochFloor: number;
 }
 
+/** An operation that has changed the path, as far as the index or a record tells. It is asked for only if that is cold. */
+export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;
+
 const OPERATION = "(-|[0-9A-HJKMNP-TV-Z]{26}\\.[1-9][0-9]*r?)";
 const BATON = new RegExp(`^([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
 /** Begins the name of a new baton, which says nothing yet. */
@@ -57,6 +60,10 @@ export const waitingBaton = (taken: Baton): Baton => ({
 });
 
 export const isPathHash = (name: string): name is PathHash => /^[0-9a-f]{40}$/.test(name);
+
+/** Those of the `names` in `directory` that are shards. */
+export const shardsAmong = (directory: string, names: readonly string[] = []): string[] =>
+  names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
 
 export const shardOf = (hash: PathHash): string => `batons/${hash.slice(0, 2)}`;
 

@@ -4,17 +4,16 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import type { Volume } from "../../volume/volume.js";
-import { type Baton, batonDirectory, batonName, coldBaton, isFinished, newestBaton, type Place } from "./baton.js";
-import { BatonFiles, type Claim, type Claiming } from "./baton-files.js";
+import { type Baton, batonDirectory, batonName, type Hint, isFinished, type Place } from "./baton.js";
+import { BatonFiles, type BatonLayout, type Claim, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 import { Gate } from "./gate.js";
+import { HotBatons } from "./hot-batons.js";
 import { KeptBatons } from "./kept-batons.js";
 import type { Unseen } from "./lane/jobs.js";
 
-export { type Baton, batonName, isFinished, isWaiting } from "./baton.js";
+export { type Baton, batonName, type Hint, isFinished, isWaiting } from "./baton.js";
 
-/** An operation that has changed the path, as far as the index or a record tells. It is asked for only if that is cold. */
-export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;
 export type Hints = (path: FilePath) => ReturnType<Hint>;
 
 /** The batons of a volume, with what this replica remembers of them. Its callers decide when one may be taken. */
@@ -22,7 +21,7 @@ export class Batons {
   /** Finished batons as this replica last saw them: most paths are changed by one replica for a while. */
   private readonly left: Cache<PathHash, Baton>;
   private readonly files: BatonFiles;
-  private blanks = 0;
+  private readonly hot: HotBatons;
   readonly format2: Format2Batons;
   readonly kept: KeptBatons;
   readonly gate: Gate;
@@ -37,9 +36,19 @@ export class Batons {
   ) {
     this.left = new Cache("batons", { limit: leftMax });
     this.files = new BatonFiles(volume);
+    this.hot = new HotBatons(volume, cold, (path, operation) => Promise.all(this.seemsLost.emit(path, operation)));
     this.format2 = new Format2Batons(volume);
     this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs, volume.kind);
     this.gate = new Gate(cold);
+  }
+
+  /** The layout that counts, by the last look at the manifest. */
+  get layout(): BatonLayout {
+    return this.cold.isOn ? this.hot : this.format2;
+  }
+
+  private layoutOf({ isFormat2 }: Place): BatonLayout {
+    return isFormat2 ? this.format2 : this.hot;
   }
 
   /**
@@ -49,7 +58,7 @@ export class Batons {
   guess(hash: PathHash): Baton | undefined {
     const guessed = this.kept.get(hash) ?? this.left.get(hash);
     // The upgrade removes the old batons only later.
-    return guessed?.isFormat2 && this.cold.isOn ? undefined : guessed;
+    return guessed && this.layoutOf(guessed) === this.layout ? guessed : undefined;
   }
 
   /** As `guess`, for a caller that is about to rename the baton. */
@@ -81,7 +90,7 @@ export class Batons {
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const place = this.placeOf(path);
     // On a network volume the lane takes only guessed batons.
-    if (place.isFormat2 || this.volume.kind === "network") return place;
+    if (!this.cold.isOn || this.volume.kind === "network") return place;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
     if (isHinted && !this.cold.mayBePacked(hinted)) return place;
@@ -90,23 +99,12 @@ export class Batons {
   }
 
   placeOf(path: FilePath): Place {
-    return this.cold.isOn ? { hash: pathHash(path) } : { hash: pathHash(path), isFormat2: true };
+    return this.layout.placeOf(pathHash(path));
   }
 
   /** One try, as `BatonFiles.take`. `maker` gives an operation of this incarnation, to name a new baton after. */
   async take(path: FilePath, maker: () => OperationId, claim: Claiming, hint?: Hint): Promise<Baton | undefined> {
-    const { hash, isFormat2 } = this.placeOf(path);
-    const warming = {
-      // The lane's blank batons have the number 0.
-      blankId: () => `${maker()}.${++this.blanks}` as const,
-      headNow: async () => {
-        const head = await this.cold.headForWriter(path);
-        // A baton that is made anew takes the place of the blank one, whose rename then fails.
-        await this.mendIfLost(path, head.last, hint);
-        return head;
-      },
-    };
-    const taken = await (isFormat2 ? this.format2.take(hash, maker, claim) : this.files.take(hash, warming, claim));
+    const taken = await this.layout.take(pathHash(path), maker, claim, path, hint);
     if (taken) this.note(taken);
     return taken;
   }
@@ -135,13 +133,8 @@ export class Batons {
     const { hash } = place;
     // Spares the caller the work of resolving an own operation. On a volume that refuses changes, reads go on without it.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
-    const baton = await (place.isFormat2 ? this.format2 : this.files).look(hash);
-    if (baton && !place.isFormat2) return baton;
-    // The manifest comes second: a baton is retired only after the manifest has its head.
-    await this.cold.refresh();
-    if (place.isFormat2) return this.cold.isOn ? await this.look(path, hint) : baton;
-    const cold = await this.coldOf(path);
-    return (await this.mendIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.look(path) : cold;
+    const baton = await this.layoutOf(place).look(hash, path, hint);
+    return (await this.counts(place)) ? baton : await this.look(path, hint);
   }
 
   /**
@@ -182,14 +175,8 @@ export class Batons {
     await this.cold.refresh();
     const found = places.map(async (place, at): Promise<Baton | "none" | undefined> => {
       const names = lists[at];
-      if (!names || (place.isFormat2 && this.cold.isOn)) return undefined;
-      const baton = newestBaton(place, names);
-      if (baton || names.includes(`${place.hash}.born`)) return baton;
-      if (place.isFormat2) return "none";
-      return await this.coldOf(paths[at] as FilePath).then(
-        (cold) => cold ?? "none",
-        () => undefined,
-      );
+      if (!names || this.layoutOf(place) !== this.layout) return undefined;
+      return await this.layout.inList(place.hash, names, paths[at] as FilePath);
     });
     return await Promise.all(found);
   }
@@ -205,22 +192,10 @@ export class Batons {
     else this.left.delete(hash);
   }
 
-  /** Whether a baton that was just seen at `place` says anything. One of format 2 does not after the upgrade. */
-  private async counts({ isFormat2 }: Place): Promise<boolean> {
-    if (isFormat2) await this.cold.refresh();
-    return !isFormat2 || !this.cold.isOn;
-  }
-
-  private async coldOf(path: FilePath): Promise<Baton | undefined> {
-    const head = await this.cold.headOf(path);
-    return head.last === NO_OPERATION ? undefined : coldBaton(pathHash(path), head);
-  }
-
-  /** A baton is retired only when all changes of its path are packed. So a later change shows a lost baton. */
-  private async mendIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
-    const hinted = await hint?.();
-    if (!hinted || hinted === head || hinted === NO_OPERATION) return false;
-    await Promise.all(this.seemsLost.emit(path, hinted));
-    return true;
+  /** Whether a baton that was just seen at `place` says anything. It does not if an upgrade has ended meanwhile. */
+  async counts(place: Place): Promise<boolean> {
+    const layout = this.layoutOf(place);
+    if (!layout.isLasting) await this.cold.refresh();
+    return layout.isLasting || layout === this.layout;
   }
 }

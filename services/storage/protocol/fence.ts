@@ -28,7 +28,7 @@ export class Fence {
 
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Pick<Batons, "gate" | "cold">,
+    private readonly batons: Pick<Batons, "gate" | "cold" | "counts">,
     private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,
@@ -43,10 +43,7 @@ export class Fence {
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, stopped));
     // The upgrade does not wait for a replica that was declared dead, and the old batons say nothing after it.
-    if (raised.some(({ isFormat2 }) => isFormat2)) {
-      await this.batons.cold.refresh();
-      if (this.batons.cold.isOn) return await this.raise(paths);
-    }
+    if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths);
     const directories = new Set<string>();
     for (const baton of raised) {
       if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));

@@ -1,8 +1,7 @@
 import { ulid } from "ulid";
 import { z } from "zod";
-import type { OperationId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { Layout } from "./staging.js";
 
@@ -98,21 +97,6 @@ export async function createFormat(volume: Volume, version: number, more: readon
     throw new FormatError(
       "The file system has no hard links, which Safefile needs. Azure Files by SMB, FAT and mounts of object stores lack them; `safefile doctor` tests a directory.",
     );
-  await volume.syncDirectory(volume.control("."));
-}
-
-/** Raises the version of the format to `wanted`, durably. */
-export async function upgradeFormat(volume: Volume, operation: OperationId, wanted: 2 | 3): Promise<void> {
-  const { volumeId, version, features } = await openFormat(volume);
-  if (version < wanted) {
-    const format: Format = { volumeId, version: wanted, features: version === 1 ? [...features, UPGRADED] : features };
-    const draft = volume.control(`fenced/${operation}.format`);
-    await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
-    await volume.rename(draft, volume.control("format")).catch(async (error: unknown) => {
-      // The reply may have been lost, and another replica may have replaced the file again since.
-      if (codeOf(error) !== "ENOENT" || (await openFormat(volume)).version < wanted) throw error;
-    });
-  }
   await volume.syncDirectory(volume.control("."));
 }
 

@@ -29,9 +29,9 @@ export class Waiting {
     this.resolver = new Resolver(volume, journals);
   }
 
-  /** Lets the unpublished paths of an operation wait. False in format 2, whose upgrade would drop their batons. */
+  /** Lets the unpublished paths of an operation wait. False if an upgrade would drop their batons. */
   async begin({ record: { operation }, paths }: UnpublishedError): Promise<boolean> {
-    if (!this.batons.cold.isOn) return false;
+    if (!this.batons.layout.isLasting) return false;
     await eachOf(paths, PARALLEL, async (path) => {
       const baton = await this.batons.look(path);
       // The rename fails only if another replica has published the path, or has let it wait.

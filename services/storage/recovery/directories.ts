@@ -1,14 +1,15 @@
 import { isRefusal } from "../../errors/index.js";
+import { formatAllows } from "../../old-formats/capabilities.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";
 
 /** The directories that the volume should have, and lacks. Tools that drop empty directories leave it so. */
-export async function missingDirectories(volume: Volume, { version, features }: Format): Promise<string[]> {
+export async function missingDirectories(volume: Volume, format: Format): Promise<string[]> {
   // Upgrades put others in the place of these two, which must stay away to keep older versions out.
   const successors: Readonly<Record<string, readonly [name: string, isDue: boolean]>> = {
-    generations: ["starts", features.includes(UPGRADED)],
-    incarnations: ["members", version >= 3],
+    generations: ["starts", format.features.includes(UPGRADED)],
+    incarnations: ["members", formatAllows(format, "members")],
   };
   const isThere = async (name: string): Promise<boolean> => (await volume.stat(volume.control(name))) !== undefined;
   const missing: string[] = [];
@@ -36,8 +37,8 @@ export async function makeDirectories(volume: Volume, names: readonly string[]):
  */
 export async function remakeDirectories(volume: Volume, format: Format): Promise<string[]> {
   const missing = await missingDirectories(volume, format);
-  // Before format 3, a path without a baton passes for one without a history.
-  if (format.version < 3 && missing.includes("batons")) throw new FormatDamagedError(".safefile/batons is missing");
+  if (!formatAllows(format, "lostBatons") && missing.includes("batons"))
+    throw new FormatDamagedError(".safefile/batons is missing");
   try {
     await makeDirectories(volume, missing);
     return missing;

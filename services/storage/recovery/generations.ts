@@ -1,7 +1,7 @@
 import type { IncarnationId } from "../../model/operation.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { identityOf } from "../protocol/incarnation.js";
-import { namesIn, removeTree } from "../protocol/names.js";
+import { namesIn } from "../protocol/names.js";
 
 /**
  * Whether a volume needs a replay in this start of its host:
@@ -14,7 +14,7 @@ import { namesIn, removeTree } from "../protocol/names.js";
 export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
 
 /** Takes the place of `generations/` on a volume that was upgraded from format 1. */
-const MOVED = "starts";
+export const MOVED = "starts";
 
 /** Records the starts of hosts for which a volume was recovered, as `generations/<number>.<boot id>`. */
 export class Generations {
@@ -35,28 +35,10 @@ export class Generations {
 
   private async recordOnce(): Promise<void> {
     const { directory, newest, isCurrent } = await this.read();
-    if (!isCurrent) await this.make(`${directory}/${newest + 1}.${this.volume.bootId}`);
+    const name = this.volume.control(`${directory}/${newest + 1}.${this.volume.bootId}`);
+    if (!isCurrent) await succeeded(this.volume.createWith(name, "", true), ["EEXIST"]);
     // Also if another replica made the name and may have died before its sync: a power cut could go unnoticed without it.
     await this.volume.syncDirectory(this.volume.control(directory));
-  }
-
-  /**
-   * Takes `generations/` away, without which no version that knows only format 1 starts. A rename would not do: a
-   * network client that has the directory cached would go on using it.
-   */
-  async move(): Promise<void> {
-    const { volume } = this;
-    await succeeded(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);
-    for (const name of (await volume.list(volume.control("generations"))) ?? []) await this.make(`${MOVED}/${name}`);
-    for (const directory of [MOVED, "."]) await volume.syncDirectory(volume.control(directory));
-    await removeTree(volume, "generations");
-    // Throws if a name has come meanwhile.
-    await succeeded(volume.removeDirectory(volume.control("generations")), ["ENOENT"]);
-    await volume.syncDirectory(volume.control("."));
-  }
-
-  private async make(name: string): Promise<void> {
-    await succeeded(this.volume.createWith(this.volume.control(name), "", true), ["EEXIST"]);
   }
 
   private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {

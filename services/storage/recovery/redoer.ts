@@ -5,7 +5,6 @@ import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import { coldBaton } from "../protocol/baton.js";
 import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { passCommitPoint } from "../protocol/commit-point.js";
@@ -72,12 +71,9 @@ export class Redoer {
     const hash = pathHash(path);
     for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
-      if (!seen) {
-        if (this.obstacle) throw this.obstacle;
-        await this.batons.format2.createAgain(this.incarnation.nextOperation(), hash);
-        continue;
-      }
-      if (seen.isFormat2) await this.batons.format2.keepBorn(hash);
+      if (!seen && this.obstacle) throw this.obstacle;
+      await this.batons.layout.mend?.(hash, seen, () => this.incarnation.nextOperation());
+      if (!seen) continue;
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
@@ -242,10 +238,9 @@ export class Redoer {
     return false;
   }
 
-  /** Undefined only for a lost baton of format 2. */
+  /** Undefined only for a lost baton. */
   private async see(path: FilePath): Promise<Baton | undefined> {
-    const seen = await this.batons.see(path);
-    return seen || !this.batons.cold.isOn ? seen : coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 });
+    return (await this.batons.see(path)) ?? this.batons.layout.absent(pathHash(path));
   }
 
   /**

@@ -255,7 +255,7 @@ export class Backup {
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       // Another program may have made a link of the file since the look.
       if (content?.link) checkType(intent, { type: typeOfContent(content) });
-      if (content?.link && !this.journals.packed.isFormat3) throw new LinkMetError(path, "format 3");
+      if (content?.link && !this.journals.packed.allows("links")) throw new LinkMetError(path, "upgrade");
       external = kept
         ? { deleted: false, ...kept, timeMs: seen.stat ? outsideSinceMs(seen.stat, head) : 0 }
         : { deleted: true };

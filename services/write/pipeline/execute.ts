@@ -105,7 +105,7 @@ export class Execute {
 
   /** Sets the rights of a new directory before it is published. */
   private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
-    if (intent.keepsDirectory && !this.store.isFormat3) throw new LinkMetError(intent.path, "format 3");
+    if (intent.keepsDirectory && !this.store.allows("directoryRights")) throw new LinkMetError(intent.path, "upgrade");
     const before = intent.keepsDirectory ? await this.rights.ofExisting(intent.path) : undefined;
     const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
@@ -134,7 +134,7 @@ export class Execute {
     const found = await this.write(prefill, source, base, bases, inlineBytesMax);
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
     if ("target" in found) {
-      if (!this.store.isFormat3) throw new LinkMetError(intent.path, "format 3");
+      if (!this.store.allows("links")) throw new LinkMetError(intent.path, "upgrade");
       return await stageLink(this.volume, locked, base, part, found.target, { owner: found.owner, mtimeNs });
     }
     let written = found;

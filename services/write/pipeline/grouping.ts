@@ -36,8 +36,7 @@ export class Grouping {
 
   constructor(
     private readonly leases: Pick<Leases, "waitingFor">,
-    /** Versions that know only format 2 would take a rider of a stopped group for committed. */
-    private readonly format: { readonly isFormat3: boolean },
+    private readonly volume: { allows(capability: "groups"): boolean },
     private readonly limits: GroupLimits,
   ) {}
 
@@ -84,7 +83,7 @@ export class Grouping {
     if (source?.from !== "bytes" && source?.from !== "append") return false;
     const isPlain = (kind === "WRITE" || kind === "APPEND") && mtimeNs === undefined && !xattrs && !owner;
     const isFree = precondition.etag === undefined && precondition.ifRevision === undefined && !isCreateOnly(intent);
-    return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.format.isFormat3;
+    return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.volume.allows("groups");
   }
 
   /** `first`, and the changes behind it up to the first that does not fit. Their waits end. */

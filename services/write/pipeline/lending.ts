@@ -42,7 +42,7 @@ export class Lending {
     const replaced = replacedBy(source, base, bases);
     const content = replaced ? replaced.content : known?.content;
     const lender = replaced ? idOf(replaced, operation) : known && idOfKnown(known);
-    if (!this.store.isFormat3 || !lender || !content || content.sizeBytes <= this.limits.inlineBytesMax)
+    if (!this.store.allows("loans") || !lender || !content || content.sizeBytes <= this.limits.inlineBytesMax)
       return undefined;
     const edits = editsOf(source, content.sizeBytes);
     const runs = runsOf(edits, content.sizeBytes);

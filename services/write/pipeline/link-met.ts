@@ -4,13 +4,13 @@ import type { Submit } from "./submit.js";
 /**
  * An operation has met a symbolic link for which it was not ready. Nothing was changed, and it can begin again:
  *
- *     format 3    an older version would take the link's revision for a file. New rights of a directory need it, too
+ *     upgrade     the format of the volume allows no links yet, or no new rights of a directory
  *     directory   its source turned out to be a link, and a link is staged in a directory
  */
 export class LinkMetError extends PathNotPlainError {
   constructor(
     path: string,
-    readonly needs: "format 3" | "directory",
+    readonly needs: "upgrade" | "directory",
   ) {
     super({ path, what: "symlink" });
   }
@@ -27,7 +27,7 @@ export const withLinks =
       } catch (error) {
         if (!(error instanceof LinkMetError) || met.has(error.needs)) throw error;
         met.add(error.needs);
-        if (error.needs === "format 3") await upgrade(wanted.signal);
+        if (error.needs === "upgrade") await upgrade(wanted.signal);
         else wanted = { ...wanted, intents: wanted.intents.map((intent) => ({ ...intent, isLink: true })) };
       }
   };

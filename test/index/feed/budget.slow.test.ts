@@ -244,7 +244,7 @@ test("I5: an index from before the upgrade is built anew, once, and is bounded f
   await until("the volume has format 3", async () => {
     const noting = setInterval(() => other.history.barrier.note().catch(t.diagnostic.bind(t)), 20);
     await one.history.tend().finally(() => clearInterval(noting));
-    return one.journals.packed.isFormat3;
+    return one.journals.packed.allows("boundedIndex");
   });
   assert((await other.write(A, "2", "a-2")).replayed);
   await one.budget.tend();

@@ -1,0 +1,42 @@
+/** What the repair of a volume does for a lost baton of format 2. */
+import { NO_OPERATION, type OperationId } from "../model/operation.js";
+import { type FilePath, pathHash } from "../model/path.js";
+import { type Baton, batonDirectory, batonName, shardOf } from "../storage/protocol/baton.js";
+import { makeDirectories } from "../storage/recovery/directories.js";
+import { EPOCH_MARGIN } from "../storage/recovery/lost-batons.js";
+import type { Volume } from "../volume/volume.js";
+import { Format2Batons } from "./format-2-batons.js";
+
+type Change = { readonly epoch: number; readonly operation: OperationId };
+
+/** The records that the repair has found. */
+interface Records {
+  readonly packs: { readonly paths: ReadonlyMap<FilePath, { readonly head?: Change | undefined }> };
+  unpackedOf(path: FilePath): (Change & { readonly baseOperation: OperationId })[];
+  epochOf(path: FilePath): number;
+  isAborted(operation: OperationId): boolean;
+}
+
+type IsClosed = (baton: Baton) => boolean;
+
+export async function remakeOldBaton(volume: Volume, records: Records, path: FilePath, isClosed: IsClosed) {
+  const baton = batonOf(records, path, isClosed);
+  await makeDirectories(volume, [shardOf(baton.hash), batonDirectory(baton)]);
+  await volume.createWith(volume.control(batonName(baton)), "repaired", false);
+  await new Format2Batons(volume).keepBorn(baton.hash);
+}
+
+/** The baton as the record with the highest epoch has left it. An open one is resolved by the next writer, as ever. */
+function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
+  const place = { hash: pathHash(path), isFormat2: true } as const;
+  const packed = records.packs.paths.get(path)?.head;
+  const [newest] = records.unpackedOf(path).sort((left, right) => right.epoch - left.epoch);
+  const finished = (last = NO_OPERATION): Baton => {
+    return { ...place, epoch: records.epochOf(path) + EPOCH_MARGIN, owner: last, last };
+  };
+  if (!newest || newest.epoch <= (packed?.epoch ?? 0)) return finished(packed?.operation);
+  if (records.isAborted(newest.operation)) return finished(newest.baseOperation);
+  // No margin here: to a replay, a higher epoch would prove that this operation was stopped.
+  const open = { ...place, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
+  return isClosed(open) ? finished(newest.operation) : open;
+}

@@ -1,0 +1,78 @@
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath, PathHash } from "../../model/path.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { type Baton, coldBaton, type Hint, isPathHash, newestBaton, type Place } from "./baton.js";
+import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
+import type { ColdPaths } from "./cold-paths.js";
+
+/** Only a hot path has a baton, in a directory of its own. The manifest answers for the others. */
+export class HotBatons implements BatonLayout {
+  readonly isLasting = true;
+  private readonly files: BatonFiles;
+  private blanks = 0;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly cold: ColdPaths,
+    private readonly mendLost: (path: FilePath, operation: OperationId) => Promise<unknown>,
+  ) {
+    this.files = new BatonFiles(volume);
+  }
+
+  placeOf(hash: PathHash): Place {
+    return { hash };
+  }
+
+  take(hash: PathHash, maker: () => OperationId, claim: Claiming, path: FilePath, hint?: Hint) {
+    const warming = {
+      // The lane's blank batons have the number 0.
+      blankId: () => `${maker()}.${++this.blanks}` as const,
+      headNow: async () => {
+        const head = await this.cold.headForWriter(path);
+        // A baton that is made anew takes the place of the blank one, whose rename then fails.
+        await this.mendIfLost(path, head.last, hint);
+        return head;
+      },
+    };
+    return this.files.take(hash, warming, claim);
+  }
+
+  async look(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
+    const baton = await this.files.look(hash);
+    if (baton) return baton;
+    // The manifest comes second: a baton is retired only after the manifest has its head.
+    await this.cold.refresh();
+    const cold = await this.coldOf(hash, path);
+    return (await this.mendIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.look(hash, path) : cold;
+  }
+
+  async inList(hash: PathHash, names: readonly string[], path: FilePath) {
+    const orNone = (cold: Baton | undefined) => cold ?? "none";
+    return newestBaton({ hash }, names) ?? (await this.coldOf(hash, path).then(orNone, () => undefined));
+  }
+
+  async *below(shard: string): AsyncGenerator<Baton> {
+    const list = async (name: string) => (await unless(["ENOTDIR"], this.volume.list(this.volume.control(name)))) ?? [];
+    for (const hash of (await list(shard)).filter(isPathHash)) {
+      const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
+      if (baton) yield baton;
+    }
+  }
+
+  absent(hash: PathHash): Baton {
+    return coldBaton(hash, { last: NO_OPERATION, epochFloor: 0 });
+  }
+
+  private async coldOf(hash: PathHash, path: FilePath): Promise<Baton | undefined> {
+    const head = await this.cold.headOf(path);
+    return head.last === NO_OPERATION ? undefined : coldBaton(hash, head);
+  }
+
+  /** A baton is retired only when all changes of its path are packed. So a later change shows a lost baton. */
+  private async mendIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
+    const hinted = await hint?.();
+    if (!hinted || hinted === head || hinted === NO_OPERATION) return false;
+    await this.mendLost(path, hinted);
+    return true;
+  }
+}
