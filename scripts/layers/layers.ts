@@ -20,7 +20,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["history/dependencies.ts"],
   // From here down the history is only read, apart from single files and the swap of the manifest.
   ["history/store", "history/time"],
-  ["history/heads", "history/coordination/members.ts", "history/turns.ts"],
+  ["history/heads", "history/coordination/members.ts"],
   ["history/manifest"],
   ["history/packs", "jobs", "monitoring/report", "monitoring/webhook"],
   // These wrap the stages from outside, so no stage knows them.

@@ -1,11 +1,11 @@
 import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { monotonicFactory } from "ulid";
 import { CallerLimitError, DrainingError, OverloadedError, RequestIdReusedError } from "../errors/index.js";
 import { ownedId } from "../model/owned-id.js";
 import { shareOf } from "../model/tally.js";
+import { pause, waitFor } from "../model/waiting.js";
 import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
 import { orFromReserve } from "../volume/spending.js";
@@ -234,7 +234,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
         yield entry;
         if (hasEnded(entry.status)) return;
       }
-      await Promise.race([sleep(POLL_MS), ...(next ? [next] : [])]);
+      await (next ? waitFor(next, POLL_MS) : pause(POLL_MS));
     }
     throw new JobError(jobs.kind, job.id, "UNAVAILABLE", `The watch was ended; the ${this.noun} goes on.`);
   }

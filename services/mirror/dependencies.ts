@@ -3,7 +3,6 @@ import type { Archive } from "../history/store/archive.js";
 import type { TrustedTime } from "../history/time/trusted-time.js";
 import type { Scheduler } from "../scheduler/scheduler.js";
 import type { Journals } from "../storage/journal/journals.js";
-import type { Batons } from "../storage/protocol/batons.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Volume } from "../volume/volume.js";
 import type { MirrorReader } from "./reader.js";
@@ -24,7 +23,6 @@ export interface MirroredParts {
   readonly history: History;
   readonly archive: Archive;
   readonly journals: Journals;
-  readonly batons: Batons;
   readonly time: TrustedTime;
   readonly scheduler: Scheduler;
 }

@@ -15,7 +15,8 @@ export class Serial {
 }
 
 /** Gives each caller a run of `work` that begins after its call. All who call during one run share the next. */
-export function coalesced<T>(work: () => Promise<T>, serial = new Serial()): () => Promise<T> {
+export function coalesced<T>(work: () => Promise<T>): () => Promise<T> {
+  const serial = new Serial();
   let next: Promise<T> | undefined;
   return () =>
     (next ??= serial.run(() => {

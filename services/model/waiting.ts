@@ -82,3 +82,6 @@ export async function within<T>(
   if (await waitFor(work, msMax, signal)) return await work;
   throw signal?.aborted ? signal.reason : late();
 }
+
+/** Waits for `work`, unless `signal` is aborted first. The work then goes on, and its failure is ignored. */
+export const abandoning = <T>(work: Promise<T>, signal?: AbortSignal): Promise<T> => within(Infinity, work, signal);

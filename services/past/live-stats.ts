@@ -1,15 +1,12 @@
 import { eachOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
-import { NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
+import { ignoreNotPlain, type Stat, unless, type Volume } from "../volume/volume.js";
 
 const PARALLEL = 32;
 
 /** What is at `path`; undefined for nothing, also behind a link or a file. */
 export const statOf = (volume: Volume, path: FilePath): Promise<Stat | undefined> =>
-  unless(["ENOENT", "ENOTDIR"], volume.peek(path)).catch((error: unknown) => {
-    if (!(error instanceof NotPlainError)) throw error;
-    return undefined;
-  });
+  unless(["ENOENT", "ENOTDIR"], volume.peek(path)).catch(ignoreNotPlain);
 
 /** `statOf` for about a hundred paths, in one trip where the volume can. */
 export async function statsOf(volume: Volume, paths: readonly FilePath[]): Promise<Map<FilePath, Stat | undefined>> {

@@ -1,12 +1,12 @@
 import { hash } from "node:crypto";
 import type { Config } from "../config/config.js";
-import { IndexUnavailableError, isRefusal } from "../errors/index.js";
+import { IndexUnavailableError } from "../errors/index.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
 import { within } from "../model/waiting.js";
 import { membersOf } from "../storage/journal/members.js";
 import { changeVolumeId, FormatError, openFormat } from "../storage/protocol/format.js";
-import { codeOf, type Volume } from "../volume/volume.js";
+import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import { KeyOwner } from "./key-owner.js";
 
 /** The recovery of a volume does not wait for Redis. A replica that has not reached it by then looks later. */
@@ -102,8 +102,6 @@ export class KeySpace {
   /** A full or read-only copy is served under its new id all the same. */
   private async store(): Promise<void> {
     if (this.volumeId === this.formerId) return;
-    await changeVolumeId(this.volume, this.volumeId).catch((error: unknown) => {
-      if (!isRefusal(codeOf(error))) throw error;
-    });
+    await changeVolumeId(this.volume, this.volumeId).catch(ignoreRefusal);
   }
 }

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import type { Config } from "../config/config.js";
-import { isRefusal } from "../errors/index.js";
 import { ColdHeads } from "../history/coordination/cold-heads.js";
 import { RecordedContents } from "../history/loans/revision-contents.js";
 import { assertCurrent } from "../history/manifest/evidence.js";
@@ -23,7 +22,7 @@ import { openLane } from "../storage/protocol/lane/lane.js";
 import type { IndexedHead } from "../storage/protocol/lost-changes.js";
 import { Waiting } from "../storage/protocol/waiting.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
-import { codeOf, type Volume } from "../volume/volume.js";
+import { ignoreRefusal, type Volume } from "../volume/volume.js";
 
 /** How many damages are remembered, so that each is reported once. */
 const DAMAGES_MAX = 10_000;
@@ -71,9 +70,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
   // On a full volume, the first change tries again.
-  await cold.join().catch((error: unknown) => {
-    if (!isRefusal(codeOf(error))) throw error;
-  });
+  await cold.join().catch(ignoreRefusal);
   const { onJournalFailed, onRescue, onCheckpointFailed } = options;
   const beforeBegin = () => cold.beforeJournal();
   const writer = await JournalWriter.open(volume, incarnation.id, limits, onJournalFailed, beforeBegin, onRescue);

@@ -1,4 +1,5 @@
 import { Recorder } from "../jobs/recorder.js";
+import { SingleFlight } from "../model/serial.js";
 import { FAILURES_MAX, type JobLogEntry, type JobStatus, type RestoreProgress } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { itemOf, type RestoreItem, type Step } from "./step.js";
@@ -21,7 +22,7 @@ const COUNTS = {
 export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   private readonly done: number[] = [];
   private readonly items: RestoreItem[] = [];
-  private catchingUp: Promise<void> | undefined;
+  private readonly catchingUp = new SingleFlight();
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
 
   /** Begins to measure the rate, with the steps that are still open. */
@@ -55,10 +56,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
 
   /** One entry for all steps that ask meanwhile. With one for each, the log would get many that are nearly empty. */
   private catchUp(): Promise<void> {
-    this.catchingUp ??= this.flush().finally(() => {
-      this.catchingUp = undefined;
-    });
-    return this.catchingUp;
+    return this.catchingUp.run(() => this.flush());
   }
 
   protected override hasNews(): boolean {

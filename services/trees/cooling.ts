@@ -1,8 +1,8 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { hotAmong } from "../history/coordination/offer.js";
-import { abandoning } from "../model/abandoning.js";
 import { batchesOf, eachOf } from "../model/each.js";
 import { type FilePath, pathHash } from "../model/path.js";
+import { abandoning } from "../model/waiting.js";
 import { isFinished } from "../storage/protocol/baton.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Intents } from "./intents.js";

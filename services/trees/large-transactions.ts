@@ -6,7 +6,6 @@ import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
 import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
-import { abandoning } from "../model/abandoning.js";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
 import {
@@ -22,6 +21,7 @@ import { isSameRequest, ownedId, type RequestName } from "../model/owned-id.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt, StageName, StageTiming } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
+import { abandoning } from "../model/waiting.js";
 import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";

@@ -34,9 +34,9 @@ import {
   type Examined,
   type Glance,
   type Handle,
+  ignoreNotPlain,
   type LiveName,
   type Name,
-  NotPlainError,
   type Space,
   type Stat,
   type Surveyed,
@@ -168,10 +168,7 @@ export class PosixVolume implements Volume {
   }
 
   private openIfPlain(name: Name): Promise<Handle | undefined> {
-    return unless(["ENOENT"], this.openRead(name)).catch((error: unknown) => {
-      if (error instanceof NotPlainError) return undefined;
-      throw error;
-    });
+    return unless(["ENOENT"], this.openRead(name)).catch(ignoreNotPlain);
   }
 
   locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }> {

@@ -2,7 +2,7 @@
  * The only door to the disk. Code outside this folder works with names and handles; what a name means to the file
  * system stays in here. `PosixVolume` is the real implementation.
  */
-import { errnoName } from "../errors/errno.js";
+import { errnoName, isRefusal } from "../errors/errno.js";
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
 import type { VolumeKind } from "./kind.js";
@@ -335,4 +335,9 @@ export class VolumeRefusedError extends Error {}
 export function ignoreNotPlain(error: unknown): undefined {
   if (!(error instanceof NotPlainError)) throw error;
   return undefined;
+}
+
+/** For what a full or read-only volume may go without. */
+export function ignoreRefusal(error: unknown): void {
+  if (!isRefusal(codeOf(error))) throw error;
 }

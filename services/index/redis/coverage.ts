@@ -5,7 +5,7 @@ import { ownedId, type RequestName } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { SingleFlight } from "../../model/serial.js";
-import { HistoryDamagedError, type Packed } from "../../storage/journal/packed.js";
+import { ignoreDamagedPack, type Packed } from "../../storage/journal/packed.js";
 import type { Announced, Bounds } from "./bounds.js";
 import type { Known } from "./look-ups.js";
 
@@ -89,7 +89,7 @@ export class Coverage {
     const floors = new Map<FilePath, number>();
     // A table that cannot be read gives no floor, which costs only a longer walk.
     await eachOf(new Set(paths), PARALLEL, async (path) => {
-      floors.set(path, (await this.packed.headOf(path).catch(ignoreUnread))?.revision ?? 0);
+      floors.set(path, (await this.packed.headOf(path).catch(ignoreDamagedPack))?.revision ?? 0);
     });
     const { generation: read } = this.packed;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -125,7 +125,7 @@ export class Coverage {
     const { packed } = this;
     if ((known.covered ?? 0) > packed.generation) await packed.refresh();
     if (!this.isBounded || !packed.mayHave(record.operation)) return undefined;
-    const head = await packed.headOf(change.path).catch(ignoreUnread);
+    const head = await packed.headOf(change.path).catch(ignoreDamagedPack);
     if (!head || head.revision < change.revision) return undefined;
     const { generation } = packed;
     let answer = known;
@@ -154,9 +154,4 @@ export class Coverage {
       if (path !== tree && paths.push(path) >= count) break;
     return paths;
   }
-}
-
-function ignoreUnread(error: unknown): undefined {
-  if (!(error instanceof HistoryDamagedError)) throw error;
-  return undefined;
 }

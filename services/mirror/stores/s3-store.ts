@@ -16,6 +16,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import type { S3Location } from "../../config/mirror-url.js";
+import { abandoning } from "../../model/waiting.js";
 import { MirrorFileMissingError, type MirrorStore, MirrorStoreError, type StoredFile } from "./store.js";
 
 /** S3 takes up to 10,000 parts, of at least 5 MiB but for the last. Some servers want all of them equal. */
@@ -191,13 +192,10 @@ export class S3Store implements MirrorStore {
   private calls(doing: Doing, signal: AbortSignal | undefined) {
     return async <T>(request: (options: Options) => Promise<T>): Promise<T> => {
       signal?.throwIfAborted();
-      const { promise, resolve, reject } = Promise.withResolvers<T>();
-      const onAbort = (): void => reject(signal?.reason);
-      signal?.addEventListener("abort", onAbort);
-      request(signal ? { abortSignal: signal } : {}).then(resolve, (error: unknown) =>
-        reject(new MirrorStoreError(this.url, doing, causeOf(error), error)),
-      );
-      return await promise.finally(() => signal?.removeEventListener("abort", onAbort));
+      const answered = request(signal ? { abortSignal: signal } : {}).catch((error: unknown) => {
+        throw new MirrorStoreError(this.url, doing, causeOf(error), error);
+      });
+      return await abandoning(answered, signal);
     };
   }
 }

@@ -7,7 +7,15 @@ import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/stale-names.js";
-import { type Handle, type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+import {
+  type Handle,
+  ignoreNotPlain,
+  type LiveName,
+  NotPlainError,
+  type Stat,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Lineage } from "./lineage.js";
 
 /** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
@@ -43,7 +51,7 @@ export class Files {
 
   /** Like `stat`, for listings: also describes special files, and returns undefined when nothing is there. */
   async peek(path: FilePath): Promise<FileInfo | undefined> {
-    return await this.describe(path, (live) => this.volume.stat(live), false).catch(gone);
+    return await this.describe(path, (live) => this.volume.stat(live), false).catch(ignoreNotPlain);
   }
 
   /** `peekAnyway` for each path, with few trips to the volume. */
@@ -270,8 +278,3 @@ const asInvalid =
     if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
     throw error;
   };
-
-function gone(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
-  return undefined;
-}

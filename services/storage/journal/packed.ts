@@ -147,3 +147,7 @@ export class HistoryDamagedError extends Error {
 
 /** The `dueMs` of a path of which nothing can expire until it changes. */
 export const NEVER_MS = Number.MAX_SAFE_INTEGER;
+
+export function ignoreDamagedPack(error: unknown): undefined {
+  if (!(error instanceof HistoryDamagedError)) throw error;
+}

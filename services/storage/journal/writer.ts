@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
-import { isRefusal } from "../../errors/index.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { fromReserve, isFull, isSpending, withoutReserve } from "../../volume/spending.js";
-import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
+import { DurabilityError, type Handle, ignoreRefusal, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { statMember } from "./members.js";
 import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
@@ -113,10 +112,7 @@ export class JournalWriter {
     onRescue: (name: string) => void = () => undefined,
   ): Promise<JournalWriter> {
     const writer = new JournalWriter(volume, incarnation, limits, onFailure, beforeBegin, onRescue);
-    if (await statMember(volume, incarnation))
-      await writer.begin().catch((error: unknown) => {
-        if (!isRefusal(codeOf(error))) throw error;
-      });
+    if (await statMember(volume, incarnation)) await writer.begin().catch(ignoreRefusal);
     return writer;
   }
 

@@ -4,7 +4,7 @@ import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/spending.js";
-import { codeOf, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { codeOf, ignoreRefusal, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
 import { VERSION } from "./format.js";
@@ -48,9 +48,7 @@ export class Incarnation {
   /** On a full or read-only volume the replica serves reads alone until `enter` succeeds. */
   static async begin(volume: Volume, host: Host, layout: Layout = "flat"): Promise<Incarnation> {
     const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
-    await incarnation.enter().catch((error: unknown) => {
-      if (!isRefusal(codeOf(error))) throw error;
-    });
+    await incarnation.enter().catch(ignoreRefusal);
     return incarnation;
   }
 

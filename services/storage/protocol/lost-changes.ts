@@ -3,7 +3,7 @@ import type { FilePath } from "../../model/path.js";
 import { byEpoch, changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
-import { HistoryDamagedError, type PackedHead } from "../journal/packed.js";
+import { ignoreDamagedPack, type PackedHead } from "../journal/packed.js";
 import type { UnpackedChange } from "../journal/unpacked.js";
 import { fencedName } from "./names.js";
 import { isStaged } from "./staging.js";
@@ -100,9 +100,4 @@ function standIn(path: FilePath, operation: OperationId, revision: number, below
     // The earliest time at which the first of its revisions can have been made.
     timeMs: below.timeMs + 1,
   };
-}
-
-function ignoreDamagedPack(error: unknown): undefined {
-  if (!(error instanceof HistoryDamagedError)) throw error;
-  return undefined;
 }

@@ -1,7 +1,7 @@
 /** Every name that the commit protocol uses, below `.safefile/` (docs/internals/storage-format.md has the table). */
 import assert from "node:assert/strict";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
-import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
 
 /** Created when a volume is first used. */
 export const TOP_DIRECTORIES = [
@@ -65,12 +65,8 @@ export async function removeTree(volume: Volume, name: string): Promise<void> {
     return;
   }
   // Tried first, because an empty directory can be removed without the right to list it.
-  if (await succeeded(volume.removeDirectory(volume.control(name)).catch(ignoreMissing), ["ENOTEMPTY", "EEXIST"]))
+  if (await succeeded(unless(["ENOENT"], volume.removeDirectory(volume.control(name))), ["ENOTEMPTY", "EEXIST"]))
     return;
   for (const leaf of (await volume.list(volume.control(name))) ?? []) await removeTree(volume, `${name}/${leaf}`);
   await succeeded(volume.removeDirectory(volume.control(name)), ["ENOENT", "ENOTEMPTY"]);
-}
-
-function ignoreMissing(error: unknown): void {
-  if (codeOf(error) !== "ENOENT") throw error;
 }

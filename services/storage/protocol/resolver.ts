@@ -255,7 +255,7 @@ export class Resolver {
     if (live) {
       await using held = live;
       const isDirectory = (await this.volume.stat(held))?.type === "directory";
-      if (isDirectory && (await this.volume.list(held).catch(ignoreNotDirectory))?.length === 0)
+      if (isDirectory && (await unless(["ENOTDIR"], this.volume.list(held)))?.length === 0)
         await this.takeAway(held, this.volume.control(gone));
     }
     if (!(await this.removeIfEmpty(gone))) await this.putBack(`${operation}.${index}`, gone, path);
@@ -278,7 +278,7 @@ export class Resolver {
 
   private removeIfEmpty(gone: string): Promise<boolean> {
     const name = this.volume.control(gone);
-    return succeeded(this.volume.removeDirectory(name).catch(ignoreMissing), ["ENOTEMPTY", "EEXIST", "ENOTDIR"]);
+    return succeeded(unless(["ENOENT"], this.volume.removeDirectory(name)), ["ENOTEMPTY", "EEXIST", "ENOTDIR"]);
   }
 
   private async finishDelete(operation: OperationId, step: Step, isFresh: boolean): Promise<void> {
@@ -338,12 +338,3 @@ export class Resolver {
 type Step = PathChange & { readonly index: number };
 const makesDirectory = ({ kind }: PathChange): boolean => kind === "MAKE_DIRECTORY";
 const removesDirectory = ({ kind }: PathChange): boolean => kind === "REMOVE_DIRECTORY";
-
-function ignoreNotDirectory(error: unknown): undefined {
-  if (codeOf(error) !== "ENOTDIR") throw error;
-  return undefined;
-}
-
-function ignoreMissing(error: unknown): void {
-  if (codeOf(error) !== "ENOENT") throw error;
-}

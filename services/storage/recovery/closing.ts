@@ -1,5 +1,5 @@
 import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
-import { codeOf, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { atMember } from "../journal/members.js";
 import type { Batons } from "../protocol/batons.js";
 import { closedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
@@ -36,7 +36,7 @@ export class Closing {
     // `closed/<inc>` stays for ever: it says that the incarnation's names are gone for good, and in which start of the
     // host it ran. A hard link is complete at once, even if this survivor is killed or the volume is full.
     const closed = this.volume.control(closedName(incarnation));
-    const link = (own: Name) => succeeded(this.volume.link(own, closed).catch(ignoreExisting), ["ENOENT"]);
+    const link = (own: Name) => succeeded(unless(["EEXIST"], this.volume.link(own, closed)), ["ENOENT"]);
     if (!(await atMember(this.volume, incarnation, link)))
       await succeeded(this.volume.createWith(closed, "", true), ["EEXIST"]);
     await this.volume.syncDirectory(this.volume.control("closed"));
@@ -54,8 +54,4 @@ export class Closing {
       }
     }
   }
-}
-
-function ignoreExisting(error: unknown): void {
-  if (codeOf(error) !== "EEXIST") throw error;
 }

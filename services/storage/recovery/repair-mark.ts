@@ -1,6 +1,5 @@
-import { isRefusal } from "../../errors/index.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { ignoreRefusal, succeeded, type Volume } from "../../volume/volume.js";
 
 const BEGUN = "repairing";
 const ENDED = "repaired";
@@ -53,9 +52,7 @@ export class RepairMark {
     const name = this.volume.control(ENDED);
     if (!(await this.volume.isThere(name))) return;
     await invalidate();
-    await succeeded(this.volume.unlink(name), ["ENOENT"]).catch((error: unknown) => {
-      if (!isRefusal(codeOf(error))) throw error;
-    });
+    await succeeded(this.volume.unlink(name), ["ENOENT"]).catch(ignoreRefusal);
   }
 
   private sync(): Promise<void> {

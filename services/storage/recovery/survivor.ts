@@ -1,7 +1,7 @@
 import { type IncarnationId, isOperationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { orFromReserve } from "../../volume/spending.js";
-import { succeeded, type Volume } from "../../volume/volume.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
 import { membersOf, statMember } from "../journal/members.js";
@@ -150,12 +150,8 @@ export class Survivor {
         if (isOperationId(name)) await this.resolver.fence(name);
         else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
         else await succeeded(this.volume.unlink(this.volume.control(`${staging}/${name}`)), ["ENOENT"]);
-      if (
-        await succeeded(this.volume.removeDirectory(this.volume.control(staging)), ["ENOTEMPTY", "EEXIST"]).catch(
-          absent,
-        )
-      )
-        return;
+      const removing = unless(["ENOENT"], this.volume.removeDirectory(this.volume.control(staging)));
+      if (await succeeded(removing, ["ENOTEMPTY", "EEXIST"])) return;
     }
     throw new Error(`${staging} does not become empty`);
   }
@@ -224,9 +220,4 @@ export class Survivor {
     const last = await this.resolver.lastAfter(baton, path);
     await this.batons.move(baton, { ...baton, owner: last, last });
   }
-}
-
-function absent(error: unknown): true {
-  if (!(error instanceof Error && "code" in error && error.code === "ENOENT")) throw error;
-  return true;
 }

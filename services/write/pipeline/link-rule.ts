@@ -6,7 +6,7 @@ import { isUtf8 } from "node:buffer";
 import { LinkDeniedError } from "../../errors/index.js";
 import type { Intent, LinkRights, Source } from "../../model/operation-request.js";
 import { ancestorsOf, type FilePath, isReserved, parentOf, problemOfPath } from "../../model/path.js";
-import { NotPlainError, unless, type Volume } from "../../volume/volume.js";
+import { ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
 type Destination = { readonly path: FilePath; readonly ups: number } | { readonly problem: string };
 
@@ -112,10 +112,7 @@ function readable(path: FilePath, target: Uint8Array, rights: LinkRights | undef
 
 /** The target of the live link at `path`; undefined for anything else. */
 export async function linkAt(volume: Volume, path: FilePath): Promise<Uint8Array | undefined> {
-  await using live = await unless(["ENOENT", "ENOTDIR"], volume.locate(path)).catch((error: unknown) => {
-    if (!(error instanceof NotPlainError)) throw error;
-    return undefined;
-  });
+  await using live = await unless(["ENOENT", "ENOTDIR"], volume.locate(path)).catch(ignoreNotPlain);
   return live && (await volume.readLink(live));
 }
 
