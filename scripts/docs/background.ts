@@ -34,7 +34,8 @@ Calls may draw seven eighths of the room, as a [scarce place](../caller-limits.m
 The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of the budget. From three quarters on,
 freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
 
-Not counted are the bytes that wait in the flow-control windows of calls that have not begun, and the listings of single directories, up to \`listEntriesMax\`.`;
+Not drawn, and so bounded only by their own limits and the governor, are: bytes in the flow-control windows of calls that wait, the directory that a listing or a walk
+is sorting, the batches of tree jobs before their transactions, verification, and shipping.`;
 
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
