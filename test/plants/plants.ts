@@ -274,8 +274,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "each step that waits for the log of its job gets an entry of its own",
     file: "services/restore/recorder.js",
-    text: "this.catchingUp ??=",
-    planted: "this.catchingUp =",
+    text: "this.catchingUp.run(() => this.flush())",
+    planted: "this.flush()",
     suite: "job logs",
     says: /\d+ entries/,
   },
