@@ -1,7 +1,9 @@
 import { mkdir, readdir, rename, unlink, writeFile } from "node:fs/promises";
 import { pulse } from "./pulse.js";
-import { readWhole } from "./stale-names.js";
+import { readWhole, untilFresh } from "./stale-names.js";
 import { succeeded, unless, type Volume } from "./volume.js";
+
+const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => pulse.watch(make()));
 
 /**
  * A directory below `.safefile/` whose files no promise depends on. They are never flushed, and a failed close does not
@@ -18,7 +20,12 @@ export class ExpendableFiles {
   }
 
   async list(): Promise<string[]> {
-    return (await unless(["ENOENT"], pulse.watch(readdir(this.at)))) ?? [];
+    return (
+      (await unless(
+        ["ENOENT"],
+        call(() => readdir(this.at)),
+      )) ?? []
+    );
   }
 
   /** Throws ENOENT for a file that is missing. */
@@ -30,19 +37,25 @@ export class ExpendableFiles {
 
   /** Creates or overwrites a file, and makes the directory where it is missing. */
   async write(name: string, text: string): Promise<void> {
-    const write = (): Promise<void> => pulse.watch(writeFile(`${this.at}/${name}`, text, { mode: 0o600 }));
+    const write = (): Promise<void> => call(() => writeFile(`${this.at}/${name}`, text, { mode: 0o600 }));
     if (await succeeded(write(), ["ENOENT"])) return;
-    await succeeded(pulse.watch(mkdir(this.at, 0o700)), ["EEXIST"]);
+    await succeeded(
+      call(() => mkdir(this.at, 0o700)),
+      ["EEXIST"],
+    );
     await write();
   }
 
   /** Replaces a file by one rename. Each `draft` must have a single writer. */
   async replace(name: string, text: string, draft = `${name}.draft`): Promise<void> {
     await this.write(draft, text);
-    await pulse.watch(rename(`${this.at}/${draft}`, `${this.at}/${name}`));
+    await call(() => rename(`${this.at}/${draft}`, `${this.at}/${name}`));
   }
 
   async remove(name: string): Promise<void> {
-    await succeeded(pulse.watch(unlink(`${this.at}/${name}`)), ["ENOENT"]);
+    await succeeded(
+      call(() => unlink(`${this.at}/${name}`)),
+      ["ENOENT"],
+    );
   }
 }

@@ -73,7 +73,7 @@ export class PosixVolume implements Volume {
     /** Undefined on a local volume, where every look finds what is there. */
     private readonly caches: Caches | undefined,
   ) {
-    this.lifts = new Lifts(this, (place) =>
+    this.lifts = new Lifts(caches ? withoutStaleNames(this) : this, (place) =>
       place.startsWith("/") ? calls.open(this.control(place).at, OPEN_DIRECTORY) : this.directories.open(place),
     );
     this.directories = new LiveDirectories(calls, root, this.lifts);

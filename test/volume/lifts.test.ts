@@ -123,3 +123,16 @@ test("a mode that a person sets during a lift stays, and so do the special bits 
   for (const volume of [other, one]) await volume.lowerModes();
   assert.equal(modeOf(), "755");
 });
+
+test("a note that its writer removes on another host, while it is read, fails no lowering", async (t) => {
+  const { root, one, other } = await begin(t, "network");
+  await publish(one, "file");
+  assert.equal(readdirSync(`${root}/.safefile/lifted`).length, 1);
+  const { mock } = t.mock.method(PosixVolume.prototype, "readPiece");
+  mock.mockImplementationOnce(async () => {
+    await one.lowerModes();
+    throw Object.assign(new Error("ESTALE: the server has dropped the file"), { code: "ESTALE" });
+  });
+  await other.lowerModes();
+  assert.equal(mock.callCount(), 2);
+});

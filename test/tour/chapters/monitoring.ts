@@ -12,6 +12,7 @@ export async function assertHealthy({ stage, run, admin }: Visit, alsoExpected: 
   assert.deepEqual(
     lines.filter(({ kind, resolveTime }) => !resolveTime || ![...EXPECTED_INCIDENTS, ...alsoExpected].includes(kind)),
     [],
+    `unexpected incidents among ${JSON.stringify(lines.filter(({ kind }) => kind !== "external_change"))}\nAll warnings of the replicas:\n${stage.warnings(0).join("\n")}`,
   );
 }
 
