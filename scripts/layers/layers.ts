@@ -12,7 +12,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   // The history knows none of its users. Its top starts the work of the folders below it.
   ["history"],
   // The upgrades. The files of this folder that serve an old volume lie further down, each just below its users.
-  ["history/purge", "history/retention/background.ts", "old-formats"],
+  ["history/purge", "old-formats"],
   ["history/compaction"],
   ["history/loans", "history/snapshots"],
   ["history/retention", "history/coordination"],

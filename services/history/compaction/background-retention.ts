@@ -1,4 +1,4 @@
-import type { Maintenance } from "../compaction/maintenance.js";
+import type { Maintenance } from "./maintenance.js";
 
 /** The pause after a search for expired revisions is this many times as long as it took. */
 const PLAN_PAUSE_FACTOR = 20;
