@@ -75,7 +75,7 @@ export const CALLS = {
   downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
   diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
-  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 720, ...refused },
+  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 900, ...refused },
   imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...refused },
   exports: { what: "an export", unit: "entry", unitBytes: 600, ...refused },
   usage: { what: "the answer of `du`", unit: "row", unitBytes: 300, ...refused },

@@ -16,9 +16,9 @@ import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
 import { withTransactions } from "./transactions.js";
 import { Undo } from "./undo.js";
-import { withoutCovered, withoutNeeded } from "./waves.js";
+import { type Sourced, withoutCovered, withoutNeeded } from "./waves.js";
 
-type Compared = Selected & { readonly step: Step };
+type Compared = Sourced & { readonly step: Step };
 type Outline = Omit<RestorePlan, "before">;
 
 /** Makes the plan of one job. Changes nothing. */
@@ -113,7 +113,11 @@ export class Planner {
     const compared = mapBatches(selected, async (batch) => {
       this.stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);
-      return batch.map(({ target, source }, at) => ({ target, source, step: steps[at] as Step }));
+      return batch.map(({ target, source }, at) => ({
+        target,
+        source: source && { type: source.type, timeMs: source.timeMs },
+        step: steps[at] as Step,
+      }));
     });
     return collected(compared);
   }

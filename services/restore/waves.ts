@@ -33,11 +33,17 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
   }
 }
 
+/** The part of a selected path that a plan keeps for all paths at once (I14). */
+export interface Sourced {
+  readonly target: Selected["target"];
+  readonly source: Pick<NonNullable<Selected["source"]>, "type" | "timeMs"> | undefined;
+}
+
 /**
  * Resolves a contradiction: a path was a file at the point, and others below it existed, too. Another program changed
  * one of the two unnoticed. Only the newer one is restored.
  */
-export function withoutCovered<Each extends Pick<Selected, "target" | "source">>(selected: readonly Each[]): Each[] {
+export function withoutCovered<Each extends Sourced>(selected: readonly Each[]): Each[] {
   const newestBelow = new Map<string, number>();
   // What is known above a directory is at least as new as what is known in it.
   for (const { target, source } of selected)
@@ -57,9 +63,7 @@ export function withoutCovered<Each extends Pick<Selected, "target" | "source">>
 }
 
 /** Keeps each directory in which something lay at the point. As the parent of a new file it had no revision itself. */
-export function withoutNeeded<Each extends Pick<Selected, "target" | "source"> & { readonly step: Step }>(
-  compared: readonly Each[],
-): Each[] {
+export function withoutNeeded<Each extends Sourced & { readonly step: Step }>(compared: readonly Each[]): Each[] {
   const removed = new Set<string>(
     compared.flatMap(({ target, step }) => (step.change?.kind === "REMOVE_DIRECTORY" ? target : [])),
   );
