@@ -67,6 +67,7 @@ export const SCARCE_PLACES = {
   lockWatches: { what: "watches of locks", limit: "lockWatchesMax", share: "strict", rpcs: ["WatchLocks"] },
   eventWatches: { what: "watches of events", limit: "eventWatchesMax", share: "lent", rpcs: ["WatchEvents"] },
   auditChecks: { what: "verification of the audit trail", limit: 1, share: "strict", rpcs: ["VerifyAudit"] },
+  mirrorChecks: { what: "verification of the mirror", limit: 1, share: "strict", rpcs: ["VerifyMirror"] },
   restores: { what: "restores under way", limit: "restoresMax", share: "strict" },
   captures: { what: "captures under way", limit: "capturesMax", share: "strict" },
   treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },

@@ -144,7 +144,7 @@ export class Mutations {
     if (options.validateOnly) {
       if (options.underLock !== undefined)
         await this.locks.assertLasts(options.underLock, context.facts.get("path") ?? "", context.caller.identity);
-      await this.checkUnlocked(change, context.signal);
+      await this.checkUnlocked(change, context);
     }
     return assertPublished(finished);
   }
@@ -168,7 +168,7 @@ export class Mutations {
   }
 
   /** Checks the conditions for `validate_only`. Nothing is locked, so the answer may be out of date at once. */
-  private async checkUnlocked({ intents, checks = [] }: Change, signal: AbortSignal): Promise<void> {
+  private async checkUnlocked({ intents, checks = [] }: Change, { caller, signal }: CallContext): Promise<void> {
     for (const intent of intents) {
       const found = await this.files.peek(intent.path);
       checkPreconditions(intent, found);
@@ -177,6 +177,6 @@ export class Mutations {
       if (source?.from === "patch") checkEdits(source.edits, found?.sizeBytes ?? 0);
     }
     for (const check of checks) checkCondition(check, await this.files.peek(check.path));
-    for (const intent of intents) await this.contents?.checkExpected(intent, signal);
+    for (const intent of intents) await this.contents?.checkExpected(intent, { ...caller, signal });
   }
 }

@@ -50,7 +50,7 @@ export const callSettings = {
     1_000,
     1,
     100_000,
-    "How many unfinished uploads with an `upload_id` the volume may hold, active ones included. More are refused, so that abandoned uploads do not pile up.",
+    "How many unfinished uploads with an `upload_id` the volume may hold, active ones included. More are refused, so that abandoned uploads do not pile up. A reserve of an eighth serves identities that hold less than half.",
   ),
   uploadKeepMs: number(
     24 * 3_600_000,

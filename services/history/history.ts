@@ -1,5 +1,7 @@
+import { OWN_WORK, Shares } from "../access/shares.js";
 import { BackupVersionError, LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { Emitter } from "../model/emitter.js";
+import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";
@@ -31,7 +33,7 @@ import { type Usage, usageOf } from "./usage.js";
 
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
-const PINS_MAX = 10_000;
+const PINS = new Shares("pins", {});
 /** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
 const PURGE_WAIT_FACTOR = 3;
 
@@ -90,8 +92,17 @@ export class History {
     return new Set(pins.filter((pin) => pin.path === path).map(({ revision }) => revision));
   }
 
-  /** Pins or unpins a revision that the path has had, durably (H4). False if it was so already. */
-  async pin(path: FilePath, revision: number, isPinned: boolean): Promise<boolean> {
+  /**
+   * Pins or unpins a revision that the path has had, durably (H4). False if it was so already. A pin does not name its
+   * maker, so `isOwn` says which paths count towards the caller's share.
+   */
+  async pin(
+    path: FilePath,
+    revision: number,
+    isPinned: boolean,
+    permit = OWN_WORK,
+    isOwn = (_path: string) => true,
+  ): Promise<boolean> {
     if (!isPinned && !(await this.manifests.current()).name) return false;
     await upgradeTo2(this.dependencies);
     return await this.manifests.update(async (manifest) => {
@@ -103,8 +114,8 @@ export class History {
       // The path was forgotten since the caller has looked. The pin would wait for a revision of the next file.
       if (manifest.erasures && !(await this.dependencies.batons.look(path)))
         throw new BackupVersionError({ path, revision });
-      if (others.length >= PINS_MAX)
-        throw new LimitExceededError({ field: "pinned", limit: `${PINS_MAX} pinned revisions on one volume` });
+      const owned = others.length < PINS.limit ? [] : await mapInSlices(others, (pin) => isOwn(pin.path));
+      PINS.admit(permit, { total: others.length, own: owned.filter(Boolean).length });
       return { ...manifest, pins: [...others, { path, revision }] };
     });
   }

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { DrainingError, OverloadedError } from "../errors/index.js";
+import { DrainingError } from "../errors/index.js";
 import type { PackKey } from "../history/packs/keys.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { abandoning } from "../model/waiting.js";
@@ -68,7 +68,6 @@ export class Mirror {
   private readonly dueMs = { round: 0, probe: 0 };
   private failures = 0;
   private isProblemLasting = false;
-  private isVerifying = false;
 
   constructor(
     parts: MirroredParts,
@@ -181,16 +180,10 @@ export class Mirror {
 
   /** Reads the mirror back, and unless it is a dry run sends again what is damaged there. */
   async *verify(wanted: { allStates: boolean; dryRun: boolean }, signal: AbortSignal): AsyncGenerator<MirrorEvent> {
-    if (this.isVerifying) throw new OverloadedError({ what: "verification of the mirror", limit: 1 });
-    this.isVerifying = true;
-    try {
-      // The sound history of another volume protects nothing here.
-      await this.shipper.lineage.newest(undefined, signal);
-      const run = new MirrorVerification(this.dependencies, wanted.dryRun ? undefined : this.mending(signal), signal);
-      yield* run.run(await this.dependencies.reader.names(signal), wanted.allStates);
-    } finally {
-      this.isVerifying = false;
-    }
+    // The sound history of another volume protects nothing here.
+    await this.shipper.lineage.newest(undefined, signal);
+    const run = new MirrorVerification(this.dependencies, wanted.dryRun ? undefined : this.mending(signal), signal);
+    yield* run.run(await this.dependencies.reader.names(signal), wanted.allStates);
   }
 
   /** Resolves when `signal` has ended the work under way, which another replica then takes over. */

@@ -180,7 +180,7 @@ export class LargeTransactions {
         yield* change.read?.(source) ?? [];
       };
       // Not stable: the digest is compared only when the file is staged.
-      await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, signal);
+      await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, operation);
     });
     if ((archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX) {
       this.merging ??= history

@@ -76,7 +76,7 @@ export class Staging {
     if (isFree) return;
     if (source?.from === "copy") {
       await source.check();
-      return await this.dependencies.contents?.checkExpected(asIntent(intent), this.operation.signal);
+      return await this.dependencies.contents?.checkExpected(asIntent(intent), this.operation);
     }
     const given = await this.givenFor(unit, origin && (await this.bases.holding(origin)));
     const target = source?.from === "link" ? source.target : given.attributes?.link;
@@ -189,7 +189,7 @@ export class Staging {
     };
     // Another program can still write into a file that moves.
     const isStable = intent.source?.from !== "path" && !this.operation.validateOnly;
-    await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation.signal);
+    await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
   }
 
   private async link(unit: Unit, name: Name, target: Uint8Array, { attributes }: Given): Promise<StagedEntry> {

@@ -1,4 +1,5 @@
 import type { UploadHeader } from "#gen/file_ops_service_pb.js";
+import type { Asker } from "../../write/content-rules/parsers.js";
 import type { PathRules } from "../../write/content-rules/path-rules.js";
 import type { Scan } from "../../write/content-rules/scan.js";
 
@@ -11,9 +12,9 @@ export class UploadCheck {
     private readonly rules: PathRules,
     /** Whether the upload may go on after this error. */
     private readonly isExcused: (error: unknown) => Promise<boolean>,
-    signal: AbortSignal,
+    asker: Asker,
   ) {
-    this.scan = rules.beginScan(signal);
+    this.scan = rules.beginScan(asker);
   }
 
   header({ sizeBytes = 0n, sha256 }: UploadHeader): Promise<void> {

@@ -99,7 +99,7 @@ export class UploadFile {
     const rules = contents?.rules.at(path);
     if (!contents || !rules) return undefined;
     const request = { requestId, identity: caller.identity };
-    return new UploadCheck(rules, (error) => contents.isExcused(error, request, path), signal);
+    return new UploadCheck(rules, (error) => contents.isExcused(error, request, path), { ...caller, signal });
   }
 
   /** An upload without an id. Its bytes are dropped when the stream breaks. */

@@ -6,7 +6,7 @@ import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 export const pinRevision =
   ({ mutations, revisions, history, incarnation }: RecoveryDependencies): RecoveryHandler<"pinRevision"> =>
-  async (request, { traceId, rights }) => {
+  async (request, { caller, traceId, rights }) => {
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);
     const path = canonicalPath(request.path);
@@ -25,7 +25,8 @@ export const pinRevision =
     const number = checkPosition(request.revision, "revision");
     if (number === 0) refuse("revision", "must name a revision, from 1");
     const info = await revisions.find(path, number);
-    const hasChanged = !validateOnly && (await history.pin(path, number, request.pinned));
+    const isOwn = (other: string): boolean => rights.mayPin(other);
+    const hasChanged = !validateOnly && (await history.pin(path, number, request.pinned, rights.permit(caller), isOwn));
     const pinned = validateOnly ? (await history.pinsOf(path)).has(number) : request.pinned;
     const shown = rights.mayRead(path) ? toRevision(volume, info) : { volume, path, revision: request.revision };
     const operationId = hasChanged ? incarnation.nextOperation() : "";

@@ -4,43 +4,63 @@ export interface ParsersLimits extends ParserLimits {
   readonly parsersMax: number;
 }
 
-/** Lends out parser processes, first come, first served. The limits on calls bound how many wait. */
+/** Who waits for a parser, and what ends the wait. */
+export interface Asker {
+  readonly identity: string;
+  readonly signal: AbortSignal;
+}
+
+/** Lends out parser processes. Nobody is refused: identities take turns, and the limits on calls bound how many wait. */
 export class Parsers {
   private readonly idle: ParserProcess[] = [];
-  private readonly waiting = new Set<() => void>();
+  /** By identity. The one that was served last comes last. */
+  private readonly waiting = new Map<string, Set<() => void>>();
   private lent = 0;
 
   constructor(private readonly limits: ParsersLimits) {}
 
-  /** Runs `work` with a parser of its own. `signal` ends the wait for one. */
-  async use<T>(work: (parser: ParserProcess) => Promise<T>, signal?: AbortSignal): Promise<T> {
-    signal?.throwIfAborted();
+  /** Runs `work` with a parser of its own. */
+  async use<T>(work: (parser: ParserProcess) => Promise<T>, asker: Asker): Promise<T> {
+    asker.signal.throwIfAborted();
     if (this.lent < this.limits.parsersMax) this.lent += 1;
-    else await this.turn(signal);
+    else await this.turn(asker);
     const parser = this.idle.pop() ?? new ParserProcess(this.limits);
     try {
       return await work(parser);
     } finally {
       this.idle.push(parser);
-      const [next] = this.waiting;
-      if (next) next();
-      else this.lent -= 1;
+      if (!this.handOn()) this.lent -= 1;
     }
   }
 
-  private turn(signal: AbortSignal | undefined): Promise<void> {
+  /** Gives a parser to the identity whose turn it is. False if nobody waits. */
+  private handOn(): boolean {
+    for (const [identity, queue] of this.waiting) {
+      this.waiting.delete(identity);
+      const [enter] = queue;
+      if (!enter) continue;
+      enter();
+      if (queue.size > 0) this.waiting.set(identity, queue);
+      return true;
+    }
+    return false;
+  }
+
+  private turn({ identity, signal }: Asker): Promise<void> {
+    const queue = this.waiting.get(identity) ?? new Set();
+    this.waiting.set(identity, queue);
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        this.waiting.delete(enter);
-        reject(signal?.reason);
+        queue.delete(enter);
+        reject(signal.reason);
       };
       const enter = (): void => {
-        this.waiting.delete(enter);
-        signal?.removeEventListener("abort", leave);
+        queue.delete(enter);
+        signal.removeEventListener("abort", leave);
         resolve();
       };
-      this.waiting.add(enter);
-      signal?.addEventListener("abort", leave, { once: true });
+      queue.add(enter);
+      signal.addEventListener("abort", leave, { once: true });
     });
   }
 }

@@ -2,7 +2,7 @@ import type { LRUCache } from "lru-cache";
 import { ContentRejectedError, type Violation } from "../../errors/index.js";
 import { allOf } from "../../model/each.js";
 import { ParserLimitError } from "./parser-process.js";
-import type { Parsers } from "./parsers.js";
+import type { Asker, Parsers } from "./parsers.js";
 import { type Rule, syntaxOf } from "./rule.js";
 import { Scan } from "./scan.js";
 
@@ -64,8 +64,8 @@ export class PathRules {
     if (rule) this.reject(rule, { check: "sha256", problem: `its SHA-256 ${hex(digest)} is not one that is allowed` });
   }
 
-  beginScan(signal: AbortSignal): Scan {
-    return new Scan(this.path, this.rules, this.checkers.parsers, signal);
+  beginScan(asker: Asker): Scan {
+    return new Scan(this.path, this.rules, this.checkers.parsers, asker);
   }
 
   /** Notes that a content has passed its scan, so that `check` need not read it for that. */
@@ -74,24 +74,24 @@ export class PathRules {
   }
 
   /** Checks a whole content, the cheapest things first. */
-  async check(candidate: Candidate, signal: AbortSignal): Promise<void> {
+  async check(candidate: Candidate, asker: Asker): Promise<void> {
     const { sha256, sizeBytes, isStable, read } = candidate;
     this.checkSize(sizeBytes);
     this.checkDigest(sha256);
-    const scan = this.beginScan(signal);
+    const scan = this.beginScan(asker);
     if (scan.wantsBytes && !this.checkers.results.get(this.scanKey(sha256))) {
       await scan.read(read);
       if (!(await scan.end())) await scan.checkWhole(sizeBytes, read);
       if (isStable) this.scanned(sha256);
     }
-    await allOf(this.rules.map((rule) => this.parse(rule, candidate, signal)));
+    await allOf(this.rules.map((rule) => this.parse(rule, candidate, asker)));
   }
 
   private scanKey(sha256: Uint8Array): string {
     return JSON.stringify([hex(sha256), this.rules.map(({ format, mediaTypes }) => [format, mediaTypes])]);
   }
 
-  private async parse(rule: Rule, candidate: Candidate, signal: AbortSignal): Promise<void> {
+  private async parse(rule: Rule, candidate: Candidate, asker: Asker): Promise<void> {
     const syntax = syntaxOf(rule);
     if (!syntax) return;
     const { parsers, results } = this.checkers;
@@ -101,7 +101,7 @@ export class PathRules {
       // Read only once a parser is free, so that contents which wait take no memory (I14).
       result ??= await parsers.use(
         async (parser) => (await parser.parse(await this.bytesOf(candidate), syntax, rule.schema)) ?? "passed",
-        signal,
+        asker,
       );
       if (candidate.isStable) results.set(key, result);
       if (result !== "passed") this.reject(rule, result);

@@ -1,6 +1,6 @@
 import { ContentRejectedError } from "../../errors/index.js";
 import type { ContentView, Detected } from "./parser/job.js";
-import type { Parsers } from "./parsers.js";
+import type { Asker, Parsers } from "./parsers.js";
 import { isOfType, type Rule, UNKNOWN_TYPE } from "./rule.js";
 import { TextCheck } from "./text-check.js";
 
@@ -26,7 +26,7 @@ export class Scan {
     private readonly path: string,
     private readonly rules: readonly Rule[],
     private readonly parsers: Parsers,
-    private readonly signal: AbortSignal,
+    private readonly asker: Asker,
   ) {
     this.textRule = rules.find(({ format }) => format);
     this.head = rules.some(({ mediaTypes }) => mediaTypes) ? [] : undefined;
@@ -51,7 +51,7 @@ export class Scan {
   async read(chunks: () => AsyncIterable<Uint8Array>): Promise<void> {
     if (!this.wantsBytes) return;
     for await (const chunk of chunks()) {
-      this.signal.throwIfAborted();
+      this.asker.signal.throwIfAborted();
       await this.write(chunk);
       if (!this.wantsBytes) return;
     }
@@ -80,7 +80,7 @@ export class Scan {
     const kept: Uint8Array[] = [];
     let at = 0;
     for await (const chunk of chunks) {
-      this.signal.throwIfAborted();
+      this.asker.signal.throwIfAborted();
       if (at + chunk.length > start) kept.push(chunk.subarray(Math.max(0, start - at), end - at));
       at += chunk.length;
       if (at >= end) break;
@@ -104,7 +104,7 @@ export class Scan {
   }
 
   private detect(view: ContentView): Promise<Detected> {
-    return this.parsers.use((parser) => parser.detect(view), this.signal);
+    return this.parsers.use((parser) => parser.detect(view), this.asker);
   }
 
   private checkType(type: string | undefined): void {

@@ -7,6 +7,7 @@ import { ContentCorruptError, readHandle, type Store } from "../../storage/objec
 import { uploadName } from "../../storage/protocol/names.js";
 import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
 import type { ContentRules } from "../content-rules/content-rules.js";
+import type { Asker } from "../content-rules/parsers.js";
 import type { Candidate, PathRules } from "../content-rules/path-rules.js";
 import { edited } from "./given.js";
 import { expectedLink } from "./link-rule.js";
@@ -38,7 +39,7 @@ export class Contents {
     const sizeBytes = source.from === "bytes" ? source.bytes.length : source.sizeBytes;
     const candidate = { sha256: source.sha256, sizeBytes, isStable: true, read: () => this.read(path, source) };
     try {
-      await this.admitted(intent)?.check(candidate, operation.signal);
+      await this.admitted(intent)?.check(candidate, operation);
     } catch (error) {
       if (operation.validateOnly) throw error;
       // Another stream has taken the upload over. The stage `lock` reports that.
@@ -53,20 +54,23 @@ export class Contents {
   }
 
   /** Checks a staged file whose digest has been verified. */
-  async checkStaged({ base, handle, content: { sha256, sizeBytes } }: StagedFile, signal: AbortSignal): Promise<void> {
+  async checkStaged({ base, handle, content: { sha256, sizeBytes } }: StagedFile, asker: Asker): Promise<void> {
     if (!handle) return this.rulesOf(base.intent, true)?.checkLink();
     const read = () => readHandle(handle, 0, sizeBytes);
-    await this.admitted(base.intent)?.check({ sha256, sizeBytes, isStable: true, read }, signal);
+    await this.admitted(base.intent)?.check({ sha256, sizeBytes, isStable: true, read }, asker);
   }
 
   /** Checks what a change would make of the files as they are now. Nothing is locked, so they may change meanwhile. */
-  async checkExpected(intent: Intent, signal: AbortSignal = new AbortController().signal): Promise<void> {
+  async checkExpected(
+    intent: Intent,
+    asker: Asker = { identity: "", signal: new AbortController().signal },
+  ): Promise<void> {
     const { path, source } = intent;
     if (!source || source.from === "bytes" || source.from === "upload") return;
     const ofLink = this.rulesOf(intent, true);
     if (ofLink && (await expectedLink(this.volume, intent))) return ofLink.checkLink();
     try {
-      await this.checkMade(intent, () => this.read(path, source), source.from === "revision", signal);
+      await this.checkMade(intent, () => this.read(path, source), source.from === "revision", asker);
     } catch (error) {
       if (!(error instanceof ContentCorruptError && "revision" in source)) throw error;
       throw new RevisionCorruptError({ path: source.path, revision: source.revision, where: error.where }, error);
@@ -74,18 +78,18 @@ export class Contents {
   }
 
   /** Checks a content that no file has. `isStable` says that `read` gives the same bytes each time. */
-  async checkMade(intent: Intent, read: Candidate["read"], isStable: boolean, signal: AbortSignal): Promise<void> {
+  async checkMade(intent: Intent, read: Candidate["read"], isStable: boolean, asker: Asker): Promise<void> {
     const rules = this.admitted(intent);
     if (!rules) return;
     const digest = createHash("sha256");
     let sizeBytes = 0;
     for await (const chunk of read()) {
-      signal.throwIfAborted();
+      asker.signal.throwIfAborted();
       sizeBytes += chunk.length;
       rules.checkSize(sizeBytes);
       digest.update(chunk);
     }
-    await rules.check({ sha256: digest.digest(), sizeBytes, isStable, read }, signal);
+    await rules.check({ sha256: digest.digest(), sizeBytes, isStable, read }, asker);
   }
 
   /** The rules for a change, once it is certain that its request has the digest that they ask for. */

@@ -89,7 +89,7 @@ export class Execute {
         yield* (await give(source as Filling, base, [base], store)).chunks;
       };
       // Alone, the change meets the same failure and reports it.
-      return await contents.checkMade(intent, read, true, operation.signal).then(
+      return await contents.checkMade(intent, read, true, operation).then(
         () => true,
         () => false,
       );

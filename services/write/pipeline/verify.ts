@@ -30,7 +30,7 @@ export class Verify {
       await this.check(file);
       const { link } = file.content;
       if (link) await checkLink(this.volume, file.base.intent, link, locked.plan.operation.linkRights);
-      if (this.contents) await this.contents.checkStaged(file, locked.plan.operation.signal);
+      if (this.contents) await this.contents.checkStaged(file, locked.plan.operation);
     });
     locked.assertHeld();
     return staged as Verified;

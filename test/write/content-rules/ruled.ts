@@ -55,7 +55,7 @@ export async function openRules(cleanup: Cleanup, written: RuleFiles, settings: 
       };
       const sha256 = hash("sha256", bytes, "buffer");
       try {
-        await rules.at(at)!.check({ sha256, sizeBytes: bytes.length, isStable: true, read }, signal);
+        await rules.at(at)!.check({ sha256, sizeBytes: bytes.length, isStable: true, read }, { identity: "", signal });
         return "passed";
       } catch (error) {
         if (!(error instanceof ContentRejectedError)) throw error;
