@@ -1,3 +1,4 @@
+import { Shares } from "../access/shares.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
@@ -6,7 +7,7 @@ import { CaptureRunner } from "./runner.js";
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
   constructor(private readonly dependencies: CaptureJobDependencies) {
-    super(dependencies, { jobsMax: dependencies.limits.capturesMax, setting: "capturesMax" });
+    super(dependencies, new Shares("captures", dependencies.limits));
   }
 
   protected newRunner(view: CaptureView): CaptureRunner {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
+import { OWN_WORK } from "../access/shares.js";
 import { hasEnded } from "../jobs/job.js";
 import { storedError } from "../jobs/stored-error.js";
-import { shareOf } from "../model/tally.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import type { CaptureJobs } from "./capture-jobs.js";
 import type { CaptureJob, CaptureView } from "./job.js";
@@ -16,9 +16,8 @@ const STALLED_SHARE = 0.05;
 
 export interface DueCapturesDependencies {
   readonly schedules: ScheduleStore;
-  readonly jobs: Pick<CaptureJobs, "active" | "startAs">;
+  readonly jobs: Pick<CaptureJobs, "active" | "shares" | "startAs">;
   readonly incidents: Pick<Incidents, "open" | "close">;
-  readonly limits: { readonly capturesMax: number };
   /** The wall clock, and a monotonic one. */
   readonly clocks: { wallMs(): number; steadyMs(): number };
   onStarted(job: CaptureJob): void;
@@ -103,19 +102,19 @@ export class DueCaptures {
   }
 
   private async start(stored: StoredSchedule, { request }: Schedule): Promise<void> {
-    const { schedules, jobs, limits, clocks, onStarted, onNotStarted } = this.dependencies;
+    const { schedules, jobs, clocks, onStarted, onNotStarted } = this.dependencies;
     const { name, runs } = stored;
     const run = runs.at(-1) ?? 0;
     const last = await schedules.capture(name, runs.at(-1));
     if (last && !hasEnded(last.status)) return this.lookForStall(name, last);
     // Callers keep their share of the replica.
-    if (jobs.active >= shareOf(limits.capturesMax)) return;
+    if (jobs.active >= jobs.shares.share) return;
     const startMs = clocks.steadyMs();
     try {
       await schedules.prune(stored);
       // The log of a tree joins the operations of a capture by their trace id.
       const order = { request, asked: {}, requestId: "", traceId: randomBytes(16).toString("hex"), groups: [] };
-      const { job, isNew } = await jobs.startAs(keyOf(name, run + 1), order);
+      const { job, isNew } = await jobs.startAs(keyOf(name, run + 1), order, OWN_WORK);
       this.seen.set(name, { run: run + 1, startMs });
       if (isNew) onStarted(job);
     } catch (error) {

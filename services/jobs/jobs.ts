@@ -2,9 +2,9 @@ import { hash } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import { monotonicFactory } from "ulid";
-import { CallerLimitError, DrainingError, OverloadedError, RequestIdReusedError } from "../errors/index.js";
+import type { Permit, Shares } from "../access/shares.js";
+import { DrainingError, RequestIdReusedError } from "../errors/index.js";
 import { ownedId } from "../model/owned-id.js";
-import { shareOf } from "../model/tally.js";
 import { pause, waitFor } from "../model/waiting.js";
 import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
@@ -31,8 +31,8 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
 
   constructor(
     private readonly parts: JobsDependencies<Request, Entry>,
-    /** How many jobs may run in this replica, and the setting that says so. */
-    private readonly limit: { readonly jobsMax: number; readonly setting: string },
+    /** The places for jobs of this kind in this replica. */
+    readonly shares: Shares,
   ) {
     // Each runner listens.
     setMaxListeners(0, this.draining.signal);
@@ -70,20 +70,25 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /** Starts a job, or returns the one that a call with the same request id started at any replica. */
-  async start(order: Order<Request>): Promise<JobView<Request, Entry>> {
+  async start(order: Order<Request>, permit: Permit): Promise<JobView<Request, Entry>> {
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
     await this.admit(order.request);
-    const { job, isNew } = await this.startAs(key, order);
+    const { job, isNew } = await this.startAs(key, order, permit);
     return isNew ? { job, status: this.parts.jobs.kind.firstEntry(job).status } : await this.repeated(order, job);
   }
 
   /** Starts a job unless another one has `key`. Of several replicas, only one gets a key. */
-  async startAs(key: string | undefined, order: Order<Request>): Promise<{ job: Job<Request>; isNew: boolean }> {
+  async startAs(
+    key: string | undefined,
+    order: Order<Request>,
+    permit: Permit,
+  ): Promise<{ job: Job<Request>; isNew: boolean }> {
     const { jobs, incarnation } = this.parts;
     // Other replicas take over the jobs of an incarnation that is not on the volume.
     await incarnation.enter();
-    this.checkRoom(order.request.identity);
+    const own = this.running.filter(({ request }) => request.identity === permit.identity).length;
+    this.shares.admit(permit, { total: this.active, own });
     const job: Job<Request> = { ...order, id: this.nextId(), createTimeMs: Date.now(), creator: incarnation.id, key };
     const runner = this.runnerOf({ job, status: jobs.kind.firstEntry(job).status }, false);
     let first: Job<Request> | undefined;
@@ -118,15 +123,6 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (!isDeepStrictEqual(sent, [job.asked, this.essenceOf(job.request)]))
       throw new RequestIdReusedError({ requestId: order.requestId, operationId: job.id, field: "request_id" });
     return { job, status: await this.parts.jobs.status(job) };
-  }
-
-  private checkRoom(identity: string): void {
-    const { jobsMax, setting } = this.limit;
-    const what = `${this.noun}s under way`;
-    const limit = shareOf(jobsMax);
-    if (identity && this.running.filter(({ request }) => request.identity === identity).length >= limit)
-      throw new CallerLimitError({ what, limit, setting });
-    if (this.active >= jobsMax) throw new OverloadedError({ what, limit: jobsMax });
   }
 
   private runnerOf(view: JobView<Request, Entry>, isResumed: boolean): Runner<Request, Entry> {
@@ -174,7 +170,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     if (status.runner !== incarnation.id && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
     if (status.entry === 0 && (await jobs.claimKey(job)).id !== id) return;
-    if (this.active < this.limit.jobsMax && !this.draining.signal.aborted)
+    if (this.active < this.shares.limit && !this.draining.signal.aborted)
       void this.run(this.runnerOf({ job, status }, true));
   }
 

@@ -20,6 +20,3 @@ export class Tally {
     return { [Symbol.dispose]: () => this.change(key, -1) };
   }
 }
-
-/** How much of a replica's limit one identity may use, so that it cannot shut out the others. */
-export const shareOf = (limit: number): number => Math.ceil(limit / 2);

@@ -45,7 +45,6 @@ export function buildCapturing(
     schedules,
     jobs,
     incidents,
-    limits,
     clocks: { wallMs: () => Date.now(), steadyMs: () => performance.now() },
     onStarted: ({ id, traceId, request: { identity, path } }) =>
       trail?.record({

@@ -1,3 +1,4 @@
+import { Shares } from "../access/shares.js";
 import { ArgumentInvalidError } from "../errors/index.js";
 import { Jobs } from "../jobs/jobs.js";
 import type { FilePath } from "../model/path.js";
@@ -15,7 +16,7 @@ export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
   readonly managed: ManagedPaths;
 
   constructor(private readonly dependencies: RestoreDependencies) {
-    super(dependencies, { jobsMax: dependencies.limits.restoresMax, setting: "restoresMax" });
+    super(dependencies, new Shares("restores", dependencies.limits));
     this.managed = dependencies.managed;
   }
 

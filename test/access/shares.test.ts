@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { Readable } from "node:stream";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { create, type DescMethod } from "@bufbuild/protobuf";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
@@ -21,12 +21,20 @@ import { CallerRights, rowOf } from "../../services/api/grpc/rights.js";
 import { SERVICES } from "../../services/api/grpc/services.js";
 import type { Wire, WireStatus } from "../../services/api/grpc/wire.js";
 import { schema } from "../../services/config/config.js";
-import { SafeOperationError } from "../../services/errors/index.js";
+import { DrainingError, SafeOperationError } from "../../services/errors/index.js";
 import { Scheduler } from "../../services/scheduler/scheduler.js";
 import { Parsers } from "../../services/write/content-rules/parsers.js";
 
 const PLACES = Object.entries(SCARCE_PLACES) as [PlaceName, ScarcePlace][];
-const SETTINGS = { ...schema.parse({}), callsMax: 40, readsMax: 12, watchersMax: 6, lockWatchesMax: 6 };
+const SETTINGS = {
+  ...schema.parse({}),
+  callsMax: 40,
+  eventWatchesMax: 6,
+  callKibMax: 1_000,
+  readsMax: 12,
+  watchersMax: 6,
+  lockWatchesMax: 6,
+};
 const as = (identity: string) => ({ identity }) as Permit;
 
 /** Takes all that `identity` can get. */
@@ -77,8 +85,8 @@ const FIRST: Readonly<Record<string, object>> = {
   ChangeTree: { part: { case: "operations", value: { operations: [{ path: "a" }] } } },
 };
 
-/** Calls whose handlers read their requests, and never end. */
-function start() {
+/** Calls whose handlers read their requests, and end only with the test. */
+function start(t: TestContext) {
   const calls = new Calls(SETTINGS, {
     error: assert.ifError,
     failed: () => undefined,
@@ -89,11 +97,14 @@ function start() {
     volumeAnswers: true,
     refusalOf: () => undefined,
   });
+  const over = Promise.withResolvers<never>();
+  over.promise.catch(() => undefined);
+  t.after(() => over.reject(new DrainingError()));
   /** Makes calls until one is refused. Returns how many stay open, and that refusal. */
   return async (identity: string, method: DescMethod, first = FIRST[method.name] ?? { path: "a" }) => {
     const handler = async (input: unknown) => {
       if (streamsRequests(method)) for await (const _ of input as AsyncIterable<object>);
-      return await new Promise<object>(() => undefined);
+      return await over.promise;
     };
     for (let open = 0; open <= 2 * SETTINGS.callsMax; open++) {
       let refusal: WireStatus | null | undefined;
@@ -113,10 +124,10 @@ function start() {
 
 for (const [name, { rpcs = [], what, share }] of PLACES)
   for (const rpc of rpcs)
-    test(`${rpc} takes ${name} only with a right, and leaves some to others`, async () => {
+    test(`${rpc} takes ${name} only with a right, and leaves some to others`, async (t) => {
       const method = METHODS.find((each) => each.name === rpc);
       assert(method);
-      const flood = start();
+      const flood = start(t);
       const needsRight = rowOf(method).needs(create(method.input, (FIRST[rpc] ?? { path: "a" }) as never)).length > 0;
       if (needsRight) assert.doesNotMatch((await flood("token:nobody", method)).refusal, /limit/);
       const greedy = await flood("greedy", method);
@@ -129,8 +140,8 @@ for (const [name, { rpcs = [], what, share }] of PLACES)
     });
 
 for (const method of METHODS.filter(streamsRequests))
-  test(`streams of ${method.name} that name no path take no place from other calls`, async () => {
-    const flood = start();
+  test(`streams of ${method.name} that name no path take no place from other calls`, async (t) => {
+    const flood = start(t);
     // A caller without a name has no strict share.
     assert.match((await flood("", method, {})).refusal, /streams that have named no path/);
     assert.equal((await flood("modest", method)).open, method.name === "ImportTree" ? 4 : SETTINGS.callsMax / 2);

@@ -48,7 +48,7 @@ async function site(t: TestContext) {
     } satisfies Partial<Record<keyof CaptureJobDependencies, unknown>> &
       Pick<CaptureJobDependencies, "onEnded"> as never);
     const dueCaptures: DueCaptures = new DueCaptures({
-      ...{ schedules, jobs, limits, onNotStarted: assert.ifError },
+      ...{ schedules, jobs, onNotStarted: assert.ifError },
       incidents: {
         open: (key, { message }) => void (state.open.has(id + key) || state.open.set(id + key, message)),
         close: (key) => void state.open.delete(id + key),

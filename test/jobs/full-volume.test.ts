@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { pino } from "pino";
+import { OWN_WORK } from "../../services/access/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
 import type { JobLogEntry, JobRequest } from "../../services/jobs/job.js";
 import type { Jobs } from "../../services/jobs/jobs.js";
@@ -80,7 +81,7 @@ async function waitingJob(t: TestContext, build: Build) {
     labels: {},
     priority: 0,
   };
-  const { job } = await jobs.start({ request, asked: {}, requestId: "", traceId: "", groups: [] });
+  const { job } = await jobs.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK);
   const status = async () => (await jobs.find(job.id, () => true)).status;
   // A tree job counts only under its lease.
   if (build !== KINDS["tree job"]) await until(PATIENCE, async () => !(await status()).progress.counting);

@@ -13,6 +13,9 @@ export const startCapture =
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();
     const request = { ...asked, identity: caller.identity };
-    const view = await on.jobs.start({ request, asked, requestId, traceId, groups: caller.groups });
+    const view = await on.jobs.start(
+      { request, asked, requestId, traceId, groups: caller.groups },
+      rights.permit(caller),
+    );
     return { capture: toCapture(on.mutations.volumeName, view, rights) };
   };

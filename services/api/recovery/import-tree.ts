@@ -64,13 +64,16 @@ async function start(
     rights.confirm();
     mutations.enter();
     signal.throwIfAborted();
-    const view = await restores.start({
-      request,
-      asked: toJson(StartRestoreRequestSchema, asked),
-      requestId,
-      traceId,
-      groups: caller.groups,
-    });
+    const view = await restores.start(
+      {
+        request,
+        asked: toJson(StartRestoreRequestSchema, asked),
+        requestId,
+        traceId,
+        groups: caller.groups,
+      },
+      rights.permit(caller),
+    );
     const { job } = view;
     isNeeded = job.request.archive?.name === name;
     const restore = await toRestore(view, restores, rights);

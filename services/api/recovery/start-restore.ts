@@ -51,7 +51,10 @@ export const startRestore =
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     context.signal.throwIfAborted();
     const asked = toJson(StartRestoreRequestSchema, { ...shown, volume: mutations.volumeName, lockId: "" });
-    const view = await restores.start({ request, asked, requestId, traceId, groups: caller.groups });
+    const view = await restores.start(
+      { request, asked, requestId, traceId, groups: caller.groups },
+      rights.permit(caller),
+    );
     const { job } = view;
     return create(StartRestoreResponseSchema, {
       restoreId: job.id,

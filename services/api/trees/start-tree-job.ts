@@ -22,7 +22,7 @@ export const startTreeJob =
     mutations.enter();
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();
-    const view = await jobs.start({ request, asked, requestId, traceId, groups: caller.groups });
+    const view = await jobs.start({ request, asked, requestId, traceId, groups: caller.groups }, rights.permit(caller));
     return { job: toTreeJob(mutations.volumeName, view, rights) };
   };
 
