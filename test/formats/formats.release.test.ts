@@ -7,6 +7,7 @@ import { policy, prune, read } from "../history/kept.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { World } from "../support/core.js";
+import { IS_ROOT } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -57,8 +58,11 @@ for (const [name, volumeKind] of [
     for (const [file, texts] of Object.entries(CONTENTS))
       for (const [at, text] of texts.entries())
         if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
-    for (const [file, texts] of Object.entries(CONTENTS))
-      assert.equal(Number((await client.write(file, Buffer.from("next"))).revision?.revision), texts.length + 1);
+    for (const [file, texts] of Object.entries(CONTENTS)) {
+      // The files in the archive belong to root. Another user unpacks them with another owner, which becomes a revision.
+      const next = texts.length + (!IS_ROOT && texts.at(-1) ? 2 : 1);
+      assert.equal(Number((await client.write(file, Buffer.from("next"))).revision?.revision), next);
+    }
   });
 
 test("format 2 waits for version 0.1 to leave, keeps the objects that it shared, and shuts it out", {
