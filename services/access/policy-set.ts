@@ -36,6 +36,7 @@ export class Policies {
   /** Cedar keeps parsed rules under a name for ever. Later rules replace the earlier ones by taking the same name. */
   private readonly cedarName = `policies-${++Policies.made}`;
   private readonly kept = new Map<string, Decision>();
+  private namedLengthMax = 0;
   private namesKnown = new WeakMap<Caller, readonly [identity: string, ...groups: string[]]>();
 
   /** Grows when the rules are replaced, so that a long call knows when to ask again. */
@@ -55,6 +56,7 @@ export class Policies {
     const answer = preparsePolicySet(this.cedarName, { staticPolicies: rules.texts });
     if (answer.type === "failure") throw new Error(`Cedar refuses checked rules: ${answer.errors[0]?.message}`);
     this.rules = rules;
+    this.namedLengthMax = [...rules.paths].reduce((max, { length }) => Math.max(max, length), 0);
     this.version += 1;
     this.kept.clear();
     this.namesKnown = new WeakMap();
@@ -108,7 +110,9 @@ export class Policies {
   }
 
   private below(path: string): Resource {
-    const named = [path, ...ancestorsOf(path)].find((each) => this.rules.paths.has(each)) ?? "";
+    // To look up each ancestor of the longest path would hash 64 KiB.
+    const start = path.slice(0, this.namedLengthMax + 1);
+    const named = [start, ...ancestorsOf(start)].find((each) => this.rules.paths.has(each)) ?? "";
     return { named, isItself: false };
   }
 

@@ -26,9 +26,13 @@ export interface Row<Request = never> {
   readonly needs: (request: Request) => readonly Need[];
   /** Fields by their names in the protos. */
   readonly uses: Readonly<Record<string, Use>>;
-  /** All messages of the stream make one change, whose labels the first has. */
-  readonly isSeries?: true;
+  /** Set if all messages of the stream make one change, whose labels the first has. `needs` has only the first of these. */
+  readonly series?: (request: Request) => Iterable<Need>;
 }
+
+/** A request has at most 1,000 operations or targets, with three needs each. `needs` reads no further than one more. */
+export const ENTRIES_MAX = 1_000;
+export const NEEDS_MAX = 3 * ENTRIES_MAX;
 
 type At = { readonly path: string };
 type Between = At & { readonly targetPath: string };
@@ -79,26 +83,34 @@ const OPERATIONS: Readonly<Record<string, (operation: Between) => Need[]>> = {
   copy,
 };
 
-function inTransaction({ operations }: { readonly operations: readonly (At & { readonly action: Part })[] }): Need[] {
-  return operations.flatMap(({ path, action: { case: kind = "", value } }, index) => {
+function* inTransaction({ operations }: { readonly operations: readonly (At & { readonly action: Part })[] }) {
+  for (const [index, { path, action }] of operations.entries()) {
+    const { case: kind = "", value } = action;
     const { targetPath = "" } = (value ?? {}) as Partial<Between>;
-    const needs = (OPERATIONS[kind] ?? at("read"))({ path, targetPath });
     const within = (field: string) => `operations[${index}].${field === "path" ? field : `${kind}.${field}`}`;
-    return needs.map((each) => ({ ...each, field: within(each.field) }));
-  });
+    for (const each of (OPERATIONS[kind] ?? at("read"))({ path, targetPath }))
+      yield { ...each, field: within(each.field) };
+  }
 }
 
 /** A directory needs more: all that is in it. Only the handler finds out that it is one. */
-function changeTree({ part }: { readonly part: Part }): Need[] {
-  if (part.case !== "operations") return [];
+function* changeTree({ part }: { readonly part: Part }) {
+  if (part.case !== "operations") return;
   const { operations } = part.value as {
     readonly operations: readonly (At & { action: Part; replaceType: boolean })[];
   };
-  const replaced = operations.flatMap(({ path, replaceType }, index) =>
-    replaceType ? need("delete", path, `operations[${index}].path`) : [],
-  );
-  return [...inTransaction({ operations }), ...replaced];
+  yield* inTransaction({ operations });
+  for (const [index, { path, replaceType }] of operations.entries())
+    if (replaceType) yield need("delete", path, `operations[${index}].path`);
 }
+
+const firstOf =
+  <Request>(all: (request: Request) => Generator<Need>) =>
+  (request: Request): Need[] => {
+    const needs: Need[] = [];
+    for (const each of all(request)) if (needs.push(each) > NEEDS_MAX) break;
+    return needs;
+  };
 
 /** TREE_JOB_ACTION_DELETE and TREE_JOB_ACTION_COPY. The handler refuses what is neither these nor a move. */
 const TREE_JOB_NEEDS: Readonly<Record<number, (request: Between) => Need[]>> = { 2: at("delete"), 3: copy };
@@ -160,7 +172,7 @@ export const RPC_TABLE = {
     writeFile: row(at("write"), CHANGE),
     writeFiles: row(
       ({ write, writes = [] }: { readonly write?: At | undefined; readonly writes?: readonly At[] }) =>
-        [write ?? [], writes].flat().map(({ path }) => need("write", path, "write.path")),
+        [write ?? [], writes.slice(0, NEEDS_MAX + 1)].flat().map(({ path }) => need("write", path, "write.path")),
       CHANGE,
     ),
     // The chunks after the header name nothing.
@@ -184,11 +196,11 @@ export const RPC_TABLE = {
     makeLink: row(at("write"), CHANGE),
     adoptFile: row(adopt, CHANGE),
     setAttributes: row(at("write"), CHANGE),
-    executeTransaction: row(inTransaction, CHANGE),
+    executeTransaction: row(firstOf(inTransaction), CHANGE),
     watchFiles: row(at("read"), { resume_token: "place" }),
   },
   "safefile.v1.TreeService": {
-    changeTree: { ...row(changeTree, CHANGE), isSeries: true },
+    changeTree: { ...row(firstOf(changeTree), CHANGE), series: changeTree },
     startTreeJob: row(treeJob, CHANGE),
     getTreeJob: row(nothing, { job_id: "own" }),
     listTreeJobs: row(nothing, { page_token: "place" }),
@@ -269,9 +281,11 @@ export const RPC_TABLE = {
   "safefile.v1.LockService": {
     acquireLock: row(
       ({ targets }: { readonly targets: readonly (At & { readonly scope: number })[] }) =>
-        targets.map(({ path, scope }, index) =>
-          need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"),
-        ),
+        targets
+          .slice(0, NEEDS_MAX + 1)
+          .map(({ path, scope }, index) =>
+            need("lock", path, `targets[${index}].path`, scope === SUBTREE ? "tree" : "path"),
+          ),
       { request_id: "own" },
     ),
     // The handler asks for `lock` on the paths of the lock. A caller may always release its own.

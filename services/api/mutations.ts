@@ -133,6 +133,7 @@ export class Mutations {
   }
 
   private async carryOut(change: Change, options: Options, context: CallContext): Promise<Finished> {
+    if (change.large) await context.rights.confirmSeries();
     this.enter();
     const finished = await this.attempt(change, options, context).catch((error: unknown) => {
       // The operation's own lease ran out, as after a pause of this process. Nothing was changed and all bytes are in

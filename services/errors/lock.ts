@@ -5,6 +5,9 @@ import { SafeOperationError } from "./safe-operation-error.js";
 export class LockError extends SafeOperationError {}
 
 export class LockTimeoutError extends LockError {
+  /** Whether the holder is a call at work, which ends by itself: no client's lock, no job, and none that waits. */
+  isHeldByCall = false;
+
   constructor(details: { path: string; waitedMs: number; holder?: string | undefined }) {
     const { path, holder } = details;
     const waitedMs = Math.round(details.waitedMs);

@@ -18,11 +18,13 @@ export async function jobLease(
   { request, traceId }: Job<JobRequest & { readonly priority: number; readonly lockId?: LeaseId | undefined }>,
   trees: readonly (FilePath | "")[],
   signal: AbortSignal,
+  /** More trees, which it only reads. */
+  read: readonly FilePath[] = [],
 ): Promise<TreeLease> {
   const { lockId, identity, priority } = request;
   const [first = ""] = trees;
   const lock = lockId && (await clientLocks.using(lockId, first, identity)).entry;
-  const wanted = { waitMs: limits.lockWaitMs, priority, traceId, signal, lock };
+  const wanted = { waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
   return await leaseTrees(leases, trees, wanted).catch((error: unknown) => {
     throw endedUnder(lockId, error, first);
   });

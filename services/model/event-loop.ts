@@ -69,6 +69,29 @@ export async function mapInSlices<T, U>(items: Iterable<T>, map: (item: T) => U)
   return mapped;
 }
 
+export async function filterInSlices<T>(items: Iterable<T>, keeps: (item: T) => unknown): Promise<T[]> {
+  const kept: T[] = [];
+  await forEachInSlices(items, (item) => keeps(item) && kept.push(item));
+  return kept;
+}
+
+/** The set of all that `pick` returns. */
+export async function setInSlices<T, U>(items: Iterable<T>, pick: (item: T) => readonly U[]): Promise<Set<U>> {
+  const set = new Set<U>();
+  await forEachInSlices(items, (item) => pick(item).map((each) => set.add(each)));
+  return set;
+}
+
+/** As `Map.groupBy`. */
+export async function groupInSlices<T, Key>(items: Iterable<T>, keyOf: (item: T) => Key): Promise<Map<Key, T[]>> {
+  const groups = new Map<Key, T[]>();
+  await forEachInSlices(items, (item) => {
+    const key = keyOf(item);
+    return groups.get(key)?.push(item) ?? groups.set(key, [item]);
+  });
+  return groups;
+}
+
 /** Yields the items, for a loop that awaits something itself. */
 export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T> {
   for (const item of items) {
@@ -95,3 +118,12 @@ export async function sortedInSlices<T>(items: readonly T[], compare: (left: T, 
 
 /** The order of `sort` without an argument. */
 export const byText = (left: string, right: string): number => (left < right ? -1 : Number(left > right));
+
+/** Sorts by a text that is made once for each item. */
+export async function sortedByInSlices<T>(items: Iterable<T>, keyOf: (item: T) => string): Promise<T[]> {
+  const keyed = await mapInSlices(items, (item) => ({ item, key: keyOf(item) }));
+  return await mapInSlices(
+    await sortedInSlices(keyed, (left, right) => byText(left.key, right.key)),
+    ({ item }) => item,
+  );
+}

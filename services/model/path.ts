@@ -47,12 +47,11 @@ export function ancestorsOf<Path extends string>(path: Path): Path[] {
 export const treesAbove = <Path extends string>(path: Path): (Path | "")[] =>
   path === "" ? [] : [...ancestorsOf(path), ""];
 
+const HIGH = /[\ud800-\uffff]/;
+
 /** The order of Redis and of head tables. JavaScript sorts by UTF-16, which differs beyond U+FFFF. */
 export function byBytes(left: string, right: string): number {
-  let at = 0;
-  while (at < left.length && left.charCodeAt(at) === right.charCodeAt(at)) at += 1;
-  if (at === left.length || at === right.length) return Math.sign(left.length - right.length);
-  const [one, other] = [left.charCodeAt(at), right.charCodeAt(at)];
   // Below the surrogates the two orders agree, which spares most calls two buffers.
-  return Math.min(one, other) < 0xd800 ? Math.sign(one - other) : Buffer.compare(Buffer.from(left), Buffer.from(right));
+  if (!HIGH.test(left)) return left < right ? -1 : Number(left > right);
+  return Buffer.compare(Buffer.from(left), Buffer.from(right));
 }

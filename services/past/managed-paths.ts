@@ -2,6 +2,7 @@ import { IndexUnavailableError } from "../errors/index.js";
 import type { Tails } from "../index/feed/tails.js";
 import { type FeedPosition, sameLog } from "../index/redis/changes.js";
 import type { Index } from "../index/redis/index.js";
+import { sortedInSlices } from "../model/event-loop.js";
 import { byBytes, type FilePath } from "../model/path.js";
 import type { Revisions } from "../read/query/revisions.js";
 import { isDamage } from "../storage/protocol/heads.js";
@@ -55,7 +56,7 @@ export class ManagedPaths {
     const prefix = tree === "" ? "" : `${tree}/`;
     const building = await this.building();
     const behind = [...(await this.tails.paths())].filter((path) => path.startsWith(prefix));
-    const others = [...(tree === "" ? [] : [tree]), ...behind].sort(byBytes);
+    const others = await sortedInSlices([...(tree === "" ? [] : [tree]), ...behind], byBytes);
     return async (after, count) => {
       const indexed = await this.index.paths(prefix, after, count);
       if (!sameLog(building, await this.building())) throw new IndexUnavailableError();

@@ -1,6 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import { OWN_WORK } from "../access/shares.js";
+import { yieldIfDue } from "../model/event-loop.js";
 import { baseNameOf, type FilePath } from "../model/path.js";
 import { Diffs, SIDE_BYTES_MAX } from "../read/diff/diffs.js";
 import type { PastDependencies } from "./dependencies.js";
@@ -62,6 +63,7 @@ export class Patch {
       this.signal.throwIfAborted();
       digest.update(part);
       parts?.push(part);
+      await yieldIfDue();
     }
     const mode = side.link ? "120000" : side.mode & 0o100 ? "100755" : "100644";
     return { side, mode, id: digest.digest("hex"), bytes: parts && Buffer.concat(parts) };

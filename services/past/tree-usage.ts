@@ -6,6 +6,7 @@ import { storeBytesOf } from "../history/usage.js";
 import { OvertakenError } from "../history/writers/new-pack.js";
 import type { Content } from "../model/content.js";
 import { batchesOf } from "../model/each.js";
+import { forEachInSlices, sortedByInSlices } from "../model/event-loop.js";
 import { type FilePath, isWithin, parentOf } from "../model/path.js";
 import type { PathChange } from "../model/record.js";
 import { objectNameOf } from "../storage/objects/store.js";
@@ -60,12 +61,11 @@ export class TreeUsage {
     const { tree } = this.request;
     if (!isLive && this.rows.size === 0) throw new PathNotFoundError({ path: tree });
     this.rowAt(tree);
-    const keyed = [...this.rows.values()].map((row) => ({ row, key: keyOf(row.path).replaceAll("/", "\0") }));
-    const rows = keyed.sort((left, right) => (left.key < right.key ? -1 : 1)).map(({ row }) => row);
-    for (const row of rows.slice(1).reverse()) {
+    const rows = await sortedByInSlices(this.rows.values(), (row) => keyOf(row.path).replaceAll("/", "\0"));
+    await forEachInSlices(rows.slice(1).reverse(), (row) => {
       const parent = this.rowAt(parentOf(row.path as FilePath));
       for (const figure of FIGURES) parent[figure] += row[figure];
-    }
+    });
     return rows;
   }
 

@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
 import { keyOf } from "../history/heads/entry.js";
 import { shownName } from "../model/entry-name.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
 import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../model/path.js";
 import { isWhole } from "../model/snapshot.js";
 import { isLeftOut, type LeftOut, type ListedPath } from "../read/query/listing.js";
@@ -97,8 +98,9 @@ export class TreeWalk {
     const knowns = directory.hasBelow ? this.known?.namesIn(directory.path, after) : undefined;
     let [live, known] = [(await lives.next()).value, (await knowns?.next())?.value];
     while (live || known) {
+      await yieldIfDue();
       this.reader.signal.throwIfAborted();
-      const order = !live ? 1 : !known ? -1 : compare(live.key, keyOf(known.name));
+      const order = !live ? 1 : !known ? -1 : byText(live.key, keyOf(known.name));
       let found: Node | Obstacle = live?.found as Node | Obstacle;
       if (order >= 0) {
         const type = order === 0 && !isObstacle(found) ? found.live : undefined;
@@ -137,8 +139,6 @@ export class TreeWalk {
     return true;
   }
 }
-
-const compare = (left: string, right: string): number => (left < right ? -1 : Number(left > right));
 
 const nodeOf = ({ path, type }: Exclude<ListedPath, LeftOut>): Node => ({ path, live: type, hasBelow: false });
 

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { BATCH, collected, inBatches } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
+import { byText, setInSlices, sortedInSlices } from "../model/event-loop.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import { ignoreNotPlain, unless } from "../volume/volume.js";
@@ -19,7 +20,7 @@ export async function statesBefore(
 ): Promise<DirectoryState[]> {
   const states: DirectoryState[] = [];
   const seen = new Set([""]);
-  let paths = new Set<string>(steps.flatMap(directoriesOf));
+  let paths = await setInSlices(steps, directoriesOf);
   while (paths.size > 0) {
     const fresh = [...paths].filter((path) => !seen.has(path)) as FilePath[];
     paths = new Set();
@@ -54,7 +55,12 @@ async function stateAt(
 
 async function namesIn({ volume }: RestoreDependencies, path: FilePath): Promise<string | undefined> {
   const entries = await unless(OUT_OF_REACH, volume.listLive(path)).catch(ignoreNotPlain);
-  const names = entries?.map(({ name }) => name).sort();
+  const names =
+    entries &&
+    (await sortedInSlices(
+      entries.map(({ name }) => name),
+      byText,
+    ));
   return names && hash("sha256", names.join("/"), "base64url");
 }
 

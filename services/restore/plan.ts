@@ -1,5 +1,6 @@
 import { BATCH, collected, mapBatches } from "../model/batches.js";
 import { batchesOf } from "../model/each.js";
+import { filterInSlices, setInSlices } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { PastTree } from "../past/past-tree.js";
@@ -48,7 +49,7 @@ export class Planner {
     // A job must not bring about the upgrade to format 3, which cannot be taken back.
     const hasTransactions = !allowWriters && steps.length >= limits.restoreGroupMin && (await large.isReady());
     return {
-      steps: hasTransactions ? withTransactions(steps, limits.restoreGroupMin) : steps,
+      steps: hasTransactions ? await withTransactions(steps, limits.restoreGroupMin) : steps,
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };
@@ -78,7 +79,8 @@ export class Planner {
     const { path, target } = request;
     const point = await pointOf(dependencies, request, createTimeMs);
     const past = new PastTree(dependencies, point, target === undefined, this.directories);
-    const compared = withoutNeeded(withoutCovered(await this.compare(new Selection(past, request).run(this.onPath))));
+    const selected = await this.compare(new Selection(past, request).run(this.onPath));
+    const compared = await withoutNeeded(await withoutCovered(selected));
     const parentOf = async (directory: FilePath) => {
       if (target === undefined) return await past.parentAt(directory);
       // The directories above the target stand for none of the source.
@@ -102,8 +104,8 @@ export class Planner {
       selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
     }
     const steps = await this.arrange(await this.compare(batchesOf(selected, BATCH)), { mayReplace: false });
-    const made = new Set(steps.flatMap(({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? path : [])));
-    const dated = selected.filter(({ target }) => request.keepTimes && made.has(target));
+    const made = await setInSlices(steps, ({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? [path] : []));
+    const dated = await filterInSlices(selected, ({ target }) => request.keepTimes && made.has(target));
     return { steps, after: dated.map(({ target, source }) => ({ path: target, mtimeNs: String(source?.mtimeNs) })) };
   }
 

@@ -4,7 +4,7 @@ import { JobStore } from "../jobs/job-store.js";
 import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } from "./job.js";
 import type { RestoreRequest } from "./request.js";
-import type { RestoreItem, RestorePlan } from "./step.js";
+import type { RestoreItem, RestorePlan, Step } from "./step.js";
 
 /** Steps in one file of a plan, so that reading it does not hold up other calls. */
 const PAGE = 5_000;
@@ -53,7 +53,7 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
     while (plan && pages.length < plan.pages)
       pages.push(await this.files.read(`jobs/${id}/${plan.name}.${pages.length}`));
     return {
-      steps: pages.flatMap(({ steps }) => steps),
+      steps: ([] as Step[]).concat(...pages.map(({ steps }) => steps)),
       before: pages.flatMap(({ before }) => before),
       after: pages.flatMap(({ after }) => after),
     };

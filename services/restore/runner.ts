@@ -7,6 +7,7 @@ import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { BATCH } from "../model/batches.js";
 import { allOf, eachOf } from "../model/each.js";
+import { filterInSlices, forEachInSlices, groupInSlices } from "../model/event-loop.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -122,15 +123,21 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const totals = { counting: false, filesTotal: items.length, bytesTotal };
     await this.recorder.flush({ plan: await this.dependencies.jobs.writePlan(this.job, plan) }, totals);
-    this.open = new Map(plan.steps.entries());
+    await this.reopen(plan);
     this.plan = plan;
     return plan;
+  }
+
+  private async reopen({ steps }: RestorePlan): Promise<void> {
+    const open = new Map<number, Step>();
+    await forEachInSlices(steps, (step, place) => open.set(place, step));
+    this.open = open;
   }
 
   private async readPlan(): Promise<void> {
     const { jobs } = this.dependencies;
     const plan = await jobs.readPlan(this.job.id);
-    this.open = new Map(plan.steps.entries());
+    await this.reopen(plan);
     for (let entry = this.recorder.status.entry; entry > 0; entry--)
       for (const place of (await jobs.entry(this.job, entry)).done) this.open.delete(place);
     this.plan = plan;
@@ -173,10 +180,10 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const transacting = new Transacting(this.dependencies, this.job, restoring);
     this.recorder.begin([...this.open.values()]);
     const partOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
-    for (const part of Map.groupBy(this.open, partOf).values()) {
+    for (const part of (await groupInSlices(this.open, partOf)).values()) {
       await this.carryOutTransaction(transacting, part, signal);
-      const singles = part.filter(([place]) => this.open.has(place));
-      const waves = Map.groupBy(singles, ([, step]) => waveOf(step));
+      const singles = await filterInSlices(part, ([place]) => this.open.has(place));
+      const waves = await groupInSlices(singles, ([, step]) => waveOf(step));
       for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
         await this.carryOutWave(restoring, wave, signal);
     }

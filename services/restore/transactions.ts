@@ -1,3 +1,4 @@
+import { forEachInSlices, sortedByInSlices, yieldIfDue } from "../model/event-loop.js";
 import { PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
 import type { Step } from "./step.js";
@@ -19,24 +20,27 @@ function phaseOf({ change, round = 0 }: Step): string | undefined {
 }
 
 /** Puts the steps of a plan into transactions, in each phase that has `stepsMin` for them. */
-export function withTransactions(steps: readonly Step[], stepsMin: number): Step[] {
+export async function withTransactions(steps: readonly Step[], stepsMin: number): Promise<Step[]> {
   const arranged: Step[] = [];
   for (let from = 0, to = 0; from < steps.length; from = to) {
     const phase = phaseOf(steps[from] as Step);
-    while (to < steps.length && phaseOf(steps[to] as Step) === phase) to++;
+    for (; to < steps.length && phaseOf(steps[to] as Step) === phase; to++) await yieldIfDue();
     const all = steps.slice(from, to);
     const small = phase ? all.filter(({ sizeBytes }) => sizeBytes <= FILE_BYTES_MAX) : [];
-    const joined = small.length < stepsMin ? [] : small;
+    let joined = small.length < stepsMin ? [] : small;
     // A new directory then comes right before its entries, and one rename publishes them all.
-    if (phase?.endsWith("make")) joined.sort((left, right) => (left.path < right.path ? -1 : 1));
+    if (phase?.endsWith("make")) joined = await sortedByInSlices(joined, ({ path }) => path);
     let [transaction, bytes] = [arranged.length, 0];
-    for (const step of joined) {
+    await forEachInSlices(joined, (step) => {
       bytes += step.sizeBytes;
       if (arranged.length - transaction === TRANSACTION_STEPS_MAX || bytes > TRANSACTION_BYTES_MAX)
         [transaction, bytes] = [arranged.length, step.sizeBytes];
       arranged.push({ ...step, group: transaction });
-    }
-    for (const step of all) if (joined.length === 0 || step.sizeBytes > FILE_BYTES_MAX) arranged.push(step);
+    });
+    await forEachInSlices(
+      all,
+      (step) => (joined.length === 0 || step.sizeBytes > FILE_BYTES_MAX) && arranged.push(step),
+    );
   }
   return arranged;
 }

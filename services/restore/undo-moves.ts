@@ -1,3 +1,12 @@
+import {
+  forEachInSlices,
+  groupInSlices,
+  inSlices,
+  mapInSlices,
+  setInSlices,
+  sortedByInSlices,
+  yieldIfDue,
+} from "../model/event-loop.js";
 import type { OperationId } from "../model/operation.js";
 import { ancestorsOf, type FilePath } from "../model/path.js";
 import { left, type Step } from "./step.js";
@@ -26,14 +35,17 @@ export interface Move {
 }
 
 /** Pairs the ends of each operation by content. Among equal files, the order of paths decides, as a moved tree keeps it. */
-export function movesOf(paths: readonly UndoPath[]): Move[] {
-  const sorted = paths.toSorted((one, other) => (one.path < other.path ? -1 : 1));
-  const ends = sorted.flatMap(({ path, ends }) => ends.map((end) => ({ ...end, path })));
-  return [...Map.groupBy(ends, ({ operation, digest }) => `${operation} ${digest}`).values()].flatMap((alike) => {
-    const { source: sources = [], target: targets = [] } = Object.groupBy(alike, ({ side }) => side);
-    const length = Math.max(sources.length, targets.length);
-    return Array.from({ length }, (_, at) => ({ source: sources[at], target: targets[at] }));
-  });
+export async function movesOf(paths: readonly UndoPath[]): Promise<Move[]> {
+  const sorted = await sortedByInSlices(paths, ({ path }) => path);
+  const ends = await setInSlices(sorted, ({ path, ends }) => ends.map((end) => ({ ...end, path })));
+  const moves: Move[] = [];
+  for (const alike of (await groupInSlices(ends, ({ operation, digest }) => `${operation} ${digest}`)).values()) {
+    const sides = await groupInSlices(alike, ({ side }) => side);
+    const [sources = [], targets = []] = [sides.get("source"), sides.get("target")];
+    const longer = sources.length > targets.length ? sources : targets;
+    await forEachInSlices(longer, (_, at) => moves.push({ source: sources[at], target: targets[at] }));
+  }
+  return moves;
 }
 
 /** Makes an undo treat each move as one change: it takes back both ends or neither, and the old name first. */
@@ -44,28 +56,30 @@ export class UndoMoves {
   private readonly partners = new Map<FilePath, FilePath[]>();
   private readonly sources = new Map<FilePath, FilePath[]>();
 
-  constructor(moves: readonly Move[]) {
+  static async of(moves: readonly Move[]): Promise<UndoMoves> {
+    const undo = new UndoMoves();
     const halves: [FilePath, FilePath | undefined][] = [];
-    for (const { source, target } of moves) {
+    for await (const { source, target } of inSlices(moves)) {
       for (const [end, other] of [
         [source, target],
         [target, source],
       ]) {
         if (end?.fate !== "taken back" || other?.fate === "undone") continue;
-        if (other?.fate === "taken back") addTo(this.partners, other.path, end.path);
+        if (other?.fate === "taken back") addTo(undo.partners, other.path, end.path);
         else halves.push([end.path, other?.path]);
       }
-      if (source?.fate === "taken back" && target?.fate === "taken back") addTo(this.sources, target.path, source.path);
+      if (source?.fate === "taken back" && target?.fate === "taken back") addTo(undo.sources, target.path, source.path);
     }
-    for (const [path, other] of halves) this.staying.set(path, reasonWith(other));
-    this.keepWith(halves.map(([path]) => path));
+    await forEachInSlices(halves, ([path, other]) => undo.staying.set(path, reasonWith(other)));
+    await undo.keepWith(halves.map(([path]) => path));
+    return undo;
   }
 
   /** Keeps the other ends of the moves of `paths`, which stay, and so on. Returns whether it found any. */
-  keepWith(paths: readonly FilePath[]): boolean {
+  async keepWith(paths: readonly FilePath[]): Promise<boolean> {
     const { size } = this.staying;
-    const reached = new Set(paths);
-    for (const path of reached)
+    const reached = await setInSlices(paths, (path) => [path]);
+    for await (const path of inSlices(reached))
       for (const partner of this.partners.get(path) ?? []) {
         if (reached.has(partner) || this.staying.has(partner)) continue;
         this.staying.set(partner, reasonWith(path));
@@ -75,24 +89,24 @@ export class UndoMoves {
   }
 
   /** Leaves the paths that stay, and lets each new name wait until its file is back at the old one. */
-  applyTo(wanted: readonly Step[]): Step[] {
-    const steps = wanted.map((step) => {
+  async applyTo(wanted: readonly Step[]): Promise<Step[]> {
+    const steps = await mapInSlices(wanted, (step) => {
       const why = step.change && this.staying.get(step.path);
       return why ? left(step, why) : step;
     });
     if (this.sources.size === 0) return steps;
-    const restored = new Set(steps.flatMap(({ path, change }) => (change?.kind === "RESTORE" ? path : [])));
-    const parents = new Set(steps.flatMap(({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : [])));
+    const restored = await setInSlices(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
+    const parents = await setInSlices(steps, ({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : []));
     // A file that is in the way of another one has to go first. Until then it is kept as a revision only.
     const isInTheWay = (path: FilePath) => parents.has(path) || ancestorsOf(path).some((each) => restored.has(each));
     const waits = new Map<FilePath, FilePath[]>();
-    for (const { path, change } of steps)
+    for await (const { path, change } of inSlices(steps))
       if (change && this.sources.has(path) && !isInTheWay(path)) waits.set(path, this.origins(path, restored));
-    const rounds = roundsOf(waits);
+    const rounds = await roundsOf(waits);
     const lastRounds = new Map<FilePath, number>();
-    for (const [path, round] of rounds)
+    for await (const [path, round] of inSlices(rounds))
       for (const each of [path, ...ancestorsOf(path)]) lastRounds.set(each, Math.max(round, lastRounds.get(each) ?? 0));
-    return steps.map((step) => {
+    return await mapInSlices(steps, (step) => {
       const round = step.change && (step.change.kind === "REMOVE_DIRECTORY" ? lastRounds : rounds).get(step.path);
       const after = waits.get(step.path)?.filter((each) => (rounds.get(each) ?? 0) < (round ?? 0));
       return round ? { ...step, round, after } : step;
@@ -109,11 +123,12 @@ export class UndoMoves {
 }
 
 /** Gives each path a later round than those that it waits for. Of files that swapped their names, one has to begin. */
-function roundsOf(waits: ReadonlyMap<FilePath, readonly FilePath[]>): Map<FilePath, number> {
+async function roundsOf(waits: ReadonlyMap<FilePath, readonly FilePath[]>): Promise<Map<FilePath, number>> {
   const rounds = new Map<FilePath, number>();
   const entered = new Set<FilePath>();
   const stack = [...waits.keys()];
   for (let path = stack.at(-1); path !== undefined; path = stack.at(-1)) {
+    await yieldIfDue();
     const awaited = waits.get(path) ?? [];
     if (!entered.has(path)) {
       entered.add(path);

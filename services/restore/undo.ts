@@ -1,5 +1,14 @@
 import { AccessDeniedError } from "../errors/index.js";
 import { collected, inBatches } from "../model/batches.js";
+import {
+  filterInSlices,
+  forEachInSlices,
+  groupInSlices,
+  inSlices,
+  mapInSlices,
+  setInSlices,
+  yieldIfDue,
+} from "../model/event-loop.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import type { OperationId } from "../model/operation.js";
@@ -42,20 +51,22 @@ export class Undo {
     const { dependencies, cause } = this;
     const earlier = cause.by === "restore" ? await dependencies.jobs.readPlan(cause.id) : undefined;
     const before = earlier?.before ?? [];
-    const parents = new Set(before.flatMap(({ path, mtimeNs }) => (mtimeNs === undefined ? path : [])));
-    const changed = earlier?.steps.flatMap(({ path, change }) => (change ? path : []));
+    const parents = await setInSlices(before, ({ path, mtimeNs }) => (mtimeNs === undefined ? [path] : []));
+    const changed = earlier && (await setInSlices(earlier.steps, ({ path, change }) => (change ? [path] : [])));
+    await forEachInSlices(parents, (path) => changed?.add(path));
     const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
       const found = await this.pathOf(path, parents.has(path));
       return found.steps.length + found.ends.length > 0 ? found : undefined;
     };
-    const paths = changed ? new Set([...changed, ...parents]) : await this.paths();
+    const paths = changed ?? (await this.paths());
     const found = await collected(inBatches(this.selected(paths, onPath), plan));
     const { moves, others = [] } = earlier
       ? { moves: await this.movesBack(earlier.steps, found), others: [] }
       : await this.movesAt(found);
-    const wanted = [...found, ...others].flatMap(({ steps }) => steps);
-    const steps = [...this.hiddenSteps(), ...(await this.arrange(wanted, new UndoMoves(moves)))];
-    const touched = new Set(steps.flatMap(directoriesOf));
+    const wanted: Step[] = [];
+    await forEachInSlices(found.concat(others), ({ steps }) => wanted.push(...steps));
+    const steps = [...this.hiddenSteps(), ...(await this.arrange(wanted, await UndoMoves.of(moves)))];
+    const touched = await setInSlices(steps, directoriesOf);
     return { steps, after: before.filter(({ path, mtimeNs }) => mtimeNs !== undefined && touched.has(path)) };
   }
 
@@ -76,6 +87,7 @@ export class Undo {
   /** Globs and counts never meet a path that the caller may not read: they would let it guess the name. */
   private async *selected(paths: Iterable<FilePath> | AsyncIterable<FilePath>, onPath: () => void) {
     for await (const path of paths) {
+      await yieldIfDue();
       if (!this.dependencies.rights.allows(this.job, "read", path)) {
         this.hidden.push(path);
         continue;
@@ -105,13 +117,16 @@ export class Undo {
     const { dependencies, job } = this;
     const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose };
     for (let [wanted, pass] = [all, 1]; ; pass++) {
-      const fitted = moves.applyTo(wanted);
-      const changed = new Set(fitted.flatMap(({ path, change }) => (change ? path : [])));
+      const fitted = await moves.applyTo(wanted);
+      const changed = await setInSlices(fitted, ({ path, change }) => (change ? [path] : []));
       const steps = await new TreeLayout(dependencies, new Intents(dependencies, job), rules).arrange(fitted);
-      for (const { path, change, serves } of steps) if (change && !serves) changed.delete(path);
-      if (pass === PASSES_MAX || !moves.keepWith([...changed])) return steps;
-      const refused = new Map(steps.flatMap((step) => (changed.has(step.path) ? [[step.path, step]] : [])));
-      wanted = wanted.map((step) => (step.change && refused.get(step.path)) || step);
+      await forEachInSlices(steps, ({ path, change, serves }) => change && !serves && changed.delete(path));
+      if (pass === PASSES_MAX || !(await moves.keepWith([...changed]))) return steps;
+      const refused = await groupInSlices(
+        await filterInSlices(steps, ({ path }) => changed.has(path)),
+        ({ path }) => path,
+      );
+      wanted = await mapInSlices(wanted, (step) => (step.change && refused.get(step.path)?.at(-1)) || step);
     }
   }
 
@@ -125,34 +140,38 @@ export class Undo {
     if (cause.by === "labels" && cause.isLastOnly && !job.request.tree) {
       const going = ({ source, target }: Move) => [source, target].filter((end) => end?.fate === "taken back");
       const has = (move: Move, path: string) => going(move).some((end) => end?.path === path);
-      const moves = movesOf([...found, ...outside]).filter((move) => has(move, job.request.path));
+      const moves = (await movesOf([...found, ...outside])).filter((move) => has(move, job.request.path));
       return { moves, others: outside.filter(({ path }) => moves.some((move) => has(move, path))) };
     }
     const stays = (end: MoveEnd): MoveEnd => (end.fate === "undone" ? end : { ...end, fate: "stays" });
-    const kept = outside.map((each) => (each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) }));
-    return { moves: movesOf([...found, ...kept]) };
+    const kept = await mapInSlices(outside, (each) =>
+      each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) },
+    );
+    return { moves: await movesOf([...found, ...kept]) };
   }
 
   /** The other paths of the operations that have moved the selected ones. */
   private async pathsBeside(found: readonly UndoPath[]): Promise<UndoPath[]> {
     const { dependencies, job } = this;
     const paths = new Set<FilePath>();
-    for (const operation of new Set(found.flatMap(({ ends }) => ends.map((end) => end.operation))))
-      for (const path of await this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown)))
+    for (const operation of await setInSlices(found, ({ ends }) => ends.map((end) => end.operation)))
+      for await (const path of inSlices(
+        await this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown)),
+      ))
         if (dependencies.rights.allows(job, "read", path)) paths.add(path);
-    for (const { path } of found) paths.delete(path);
+    await forEachInSlices(found, ({ path }) => paths.delete(path));
     return await collected(inBatches(paths, (path) => this.pathOf(path, false)));
   }
 
   /** An undo that took back a move has moved the file itself. Its plan names both ends. */
   private async movesBack(earlier: readonly Step[], found: readonly UndoPath[]): Promise<Move[]> {
-    const planned = new Map(found.map(({ path, steps }) => [path, steps]));
+    const planned = await groupInSlices(found, ({ path }) => path);
     const endAt = async (path: FilePath): Promise<Move["source"]> => {
       if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
-      if (planned.get(path)?.[0]?.change) return { path, fate: "taken back" };
+      if (planned.get(path)?.[0]?.steps[0]?.change) return { path, fate: "taken back" };
       return { path, fate: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
     };
-    const pairs = earlier.flatMap(({ path, after = [] }) => after.map((origin) => [path, origin] as const));
+    const pairs = await setInSlices(earlier, ({ path, after = [] }) => after.map((origin) => [path, origin] as const));
     return await collected(
       inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) })),
     );

@@ -1,3 +1,4 @@
+import { filterInSlices, forEachInSlices, setInSlices } from "../model/event-loop.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf } from "../model/path.js";
 import type { Selected } from "./selected.js";
@@ -43,33 +44,35 @@ export interface Sourced {
  * Resolves a contradiction: a path was a file at the point, and others below it existed, too. Another program changed
  * one of the two unnoticed. Only the newer one is restored.
  */
-export function withoutCovered<Each extends Sourced>(selected: readonly Each[]): Each[] {
+export async function withoutCovered<Each extends Sourced>(selected: readonly Each[]): Promise<Each[]> {
   const newestBelow = new Map<string, number>();
   // What is known above a directory is at least as new as what is known in it.
-  for (const { target, source } of selected)
-    if (source)
-      for (const at of ancestorsOf(target)) {
-        if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
-        newestBelow.set(at, source.timeMs);
-      }
-  const isOlder = ({ target, source }: Each) =>
-    source !== undefined && hasContent(source.type) && (newestBelow.get(target) ?? 0) > source.timeMs;
-  const left = selected.filter((each) => !isOlder(each));
-  const files = new Set<string>(
-    left.flatMap(({ target, source }) => (hasContent(source?.type) && newestBelow.has(target) ? target : [])),
-  );
+  await forEachInSlices(selected, ({ target, source }) => {
+    if (!source) return;
+    for (const at of ancestorsOf(target)) {
+      if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
+      newestBelow.set(at, source.timeMs);
+    }
+  });
+  const files = new Set<string>();
+  const left = await filterInSlices(selected, ({ target, source }) => {
+    if (!source || !hasContent(source.type) || !newestBelow.has(target)) return true;
+    return (newestBelow.get(target) ?? 0) <= source.timeMs && files.add(target);
+  });
   if (files.size === 0) return left;
-  return left.filter(({ target }) => !ancestorsOf(target).some((directory) => files.has(directory)));
+  return await filterInSlices(left, ({ target }) => !ancestorsOf(target).some((directory) => files.has(directory)));
 }
 
 /** Keeps each directory in which something lay at the point. As the parent of a new file it had no revision itself. */
-export function withoutNeeded<Each extends Sourced & { readonly step: Step }>(compared: readonly Each[]): Each[] {
-  const removed = new Set<string>(
-    compared.flatMap(({ target, step }) => (step.change?.kind === "REMOVE_DIRECTORY" ? target : [])),
+export async function withoutNeeded<Each extends Sourced & { readonly step: Step }>(
+  compared: readonly Each[],
+): Promise<readonly Each[]> {
+  const removed = await setInSlices(compared, ({ target, step }) =>
+    step.change?.kind === "REMOVE_DIRECTORY" ? [target] : [],
   );
-  if (removed.size === 0) return [...compared];
-  const needed = new Set<string>();
-  for (const { target, source } of compared)
-    if (source) for (const directory of ancestorsOf(target)) if (removed.has(directory)) needed.add(directory);
-  return compared.filter(({ target }) => !needed.has(target));
+  if (removed.size === 0) return compared;
+  const needed = await setInSlices(compared, ({ target, source }) =>
+    source ? ancestorsOf(target).filter((directory) => removed.has(directory)) : [],
+  );
+  return await filterInSlices(compared, ({ target }) => !needed.has(target));
 }

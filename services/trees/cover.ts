@@ -1,3 +1,5 @@
+import { forEachInSlices } from "../model/event-loop.js";
+import type { LargeChange } from "../model/large-change.js";
 import { type FilePath, treesAbove } from "../model/path.js";
 
 /** Each lock server and each swap of the manifest handle all trees of a transaction. */
@@ -9,22 +11,41 @@ function topOf(path: string, names: number): string {
     end = path.indexOf("/", end + 1);
     if (end < 0) return path;
   }
-  return path.slice(0, end);
+  return path.slice(0, Math.max(0, end));
 }
 
 /** The deepest few trees in which all paths lie. A transaction leases and claims these. "" is the root. */
-export function coverOf(paths: () => Iterable<FilePath>): (FilePath | "")[] {
-  let best = new Set([""]);
-  for (let names = 1, isTruncated = true; isTruncated; names++) {
-    const trees = new Set<string>();
-    isTruncated = false;
-    for (const path of paths()) {
-      const tree = topOf(path, names);
-      isTruncated ||= tree.length < path.length;
-      if (trees.add(tree).size > TREES_MAX) break;
+async function coverOf(paths: Iterable<FilePath>): Promise<(FilePath | "")[]> {
+  let best = new Set<string>();
+  let names = Number.POSITIVE_INFINITY;
+  await forEachInSlices(paths, (path) => {
+    best.add(topOf(path, names));
+    while (best.size > TREES_MAX) {
+      names = Math.max(...[...best].map((tree) => tree.split("/").length)) - 1;
+      best = new Set([...best].map((tree) => topOf(tree, names)));
     }
-    if (trees.size > TREES_MAX) break;
-    best = trees;
-  }
+  });
   return [...best].filter((tree) => !treesAbove(tree).some((above) => best.has(above))).sort() as FilePath[];
+}
+
+/** The trees of a transaction: all, and those in which it changes nothing. */
+export async function treesOf(change: LargeChange): Promise<Record<"all" | "read", (FilePath | "")[]>> {
+  const all = await coverOf(pathsOf(change, true));
+  const read = new Set(all);
+  await forEachInSlices(pathsOf(change, false), (path) => {
+    if (read.size > 0 && !read.delete(path)) treesAbove(path).some((tree) => read.delete(tree));
+  });
+  return { all, read: read.size < all.length ? [...read] : [] };
+}
+
+function* pathsOf({ intents, wholes = [], checks = [] }: LargeChange, withRead: boolean): Generator<FilePath> {
+  for (const { path, source } of intents) {
+    yield path;
+    if (withRead && source?.from === "held") yield source.path;
+  }
+  for (const whole of wholes) {
+    if (withRead || whole.action !== "copy") yield whole.path;
+    if (whole.action !== "delete") yield whole.target;
+  }
+  for (const { path } of withRead ? checks : []) yield path;
 }

@@ -1,5 +1,6 @@
 import { type Rename, seenOf } from "../history/claims/workplace.js";
 import { batchesOf, eachOf } from "../model/each.js";
+import { sortedInSlices } from "../model/event-loop.js";
 import type { TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf } from "../model/path.js";
@@ -56,8 +57,8 @@ export class Execution {
       await packed.catch(() => undefined);
     }
     for (const phase of ["clear", "gone"] as const)
-      for (const step of this.directories[phase].sort(deepestFirst)) await plan.add(phase, step);
-    for (const step of this.steps.places.late.sort(deepestFirst)) await plan.add("rights", step);
+      for (const step of await sortedInSlices(this.directories[phase], deepestFirst)) await plan.add(phase, step);
+    for (const step of await sortedInSlices(this.steps.places.late, deepestFirst)) await plan.add("rights", step);
   }
 
   /** On a network volume the paths wait for the server, and not in the way of others. */

@@ -1,5 +1,6 @@
 import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoundError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
+import { forEachInSlices } from "../model/event-loop.js";
 import type { LargeChange, Load, TreeIntent, Whole } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
 import type { Intent, Precondition } from "../model/operation-request.js";
@@ -87,7 +88,7 @@ export async function expand(
   const named = new Set<FilePath>();
   if (wholes.some(({ action }) => action === "delete"))
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
-      for (const { path } of list) named.add(path);
+      await forEachInSlices<{ readonly path: FilePath }>(list, ({ path }) => named.add(path));
 
   const addEntry = async (whole: Whole, entry: WalkedEntry): Promise<void> => {
     const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;

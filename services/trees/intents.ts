@@ -1,4 +1,5 @@
 import { ArgumentInvalidError } from "../errors/index.js";
+import { byText, forEachInSlices, sortedInSlices } from "../model/event-loop.js";
 import type { TreeIntent } from "../model/large-change.js";
 import type { Check } from "../model/operation-request.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
@@ -8,23 +9,26 @@ export const makesEntry = ({ source, kind }: TreeIntent): boolean => source !== 
 
 /** The changes of a transaction, sorted by path, so a directory comes before all that is in it. */
 export class Intents {
-  /** Throws INVALID_ARGUMENT when two change the same path, or one makes a path below what will be no directory. */
-  constructor(
-    readonly all: TreeIntent[],
+  private constructor(
+    readonly all: readonly TreeIntent[],
     readonly checks: readonly Check[],
-  ) {
-    all.sort((left, right) => (left.path < right.path ? -1 : Number(left.path > right.path)));
+  ) {}
+
+  /** Throws INVALID_ARGUMENT when two change the same path, or one makes a path below what will be no directory. */
+  static async of(unsorted: readonly TreeIntent[], checks: readonly Check[]): Promise<Intents> {
+    const intents = new Intents(await sortedInSlices(unsorted, (left, right) => byText(left.path, right.path)), checks);
     const refuse = (problem: string) => new ArgumentInvalidError({ field: "path", problem });
     let checked = "";
-    for (const [at, intent] of all.entries()) {
+    await forEachInSlices(intents.all, (intent, at) => {
       const { path } = intent;
-      if (all[at - 1]?.path === path) throw refuse(`${path} is changed twice`);
-      if (!makesEntry(intent) || parentOf(path) === checked) continue;
+      if (intents.all[at - 1]?.path === path) throw refuse(`${path} is changed twice`);
+      if (!makesEntry(intent) || parentOf(path) === checked) return;
       checked = parentOf(path);
       for (const above of ancestorsOf(path))
-        if ((this.at(above)?.kind ?? "MAKE_DIRECTORY") !== "MAKE_DIRECTORY")
+        if ((intents.at(above)?.kind ?? "MAKE_DIRECTORY") !== "MAKE_DIRECTORY")
           throw refuse(`${path} lies below ${above}, which is no directory after the transaction`);
-    }
+    });
+    return intents;
   }
 
   at(path: FilePath): TreeIntent | undefined {

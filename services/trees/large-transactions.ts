@@ -8,6 +8,7 @@ import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
 import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
+import { forEachInSlices } from "../model/event-loop.js";
 import {
   type LargeChange,
   type LargeProgress,
@@ -31,7 +32,7 @@ import { requestSha256 } from "../write/pipeline/request-digest.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import { Bases } from "./bases.js";
 import { cool } from "./cooling.js";
-import { coverOf } from "./cover.js";
+import { treesOf } from "./cover.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { PARALLEL } from "./execution.js";
 import { expand } from "./expansion.js";
@@ -113,13 +114,13 @@ export class LargeTransactions {
     if (replayed) return replayed;
     using own = change.load ? undefined : this.loads.begin(permitOf(operation));
     for (const list of own ? [change.intents, change.wholes ?? [], change.checks ?? []] : [])
-      for (const { path } of list) own?.add(path);
+      await forEachInSlices<{ readonly path: string }>(list, ({ path }) => own?.add(path));
     const load = (change.load ?? own) as Load;
     using _listed = load.mark();
-    const list = async () => new Intents(await expand(volume, change, load, operation.signal), change.checks ?? []);
+    const list = async () => Intents.of(await expand(volume, change, load, operation.signal), change.checks ?? []);
     if (operation.validateOnly) return await stage("backup", async () => this.tryOut(operation, change, await list()));
-    const trees = coverOf(() => pathsOf(change));
-    using lease = await stage("lock", () => this.lease(operation, change, trees));
+    const { all: trees, read } = await treesOf(change);
+    using lease = await stage("lock", () => this.lease(operation, change, trees, read));
     const attempt = new LargeAttempt(this.dependencies, operation, change, trees, lease, (each) =>
       change.onProgress?.(each),
     );
@@ -214,15 +215,17 @@ export class LargeTransactions {
     operation: Operation,
     change: LargeChange,
     trees: readonly (FilePath | "")[],
+    read: readonly (FilePath | "")[],
   ): Promise<TreeLease> {
     const { leases, clientLocks } = this.dependencies;
     const { standing, underLock, identity, priority, traceId, signal } = operation;
     if (standing)
       return { lost: standing.lost, assertHeld: () => standing.assertHeld(), [Symbol.dispose]: () => undefined };
     const lock = underLock && (await clientLocks.using(underLock, trees[0] ?? "", identity)).entry;
-    const targets = change.yields ? change.intents.map(targetOf) : trees.map(subtreeTarget);
+    const changed = trees.filter((tree) => !read.includes(tree));
+    const targets = change.yields ? change.intents.map(targetOf) : changed.map(subtreeTarget);
     return await acrossMove(operation.lockWaitMs, signal, (waitMs) =>
-      leaseTargets(leases, targets, { waitMs, priority, traceId, signal, lock }),
+      leaseTargets(leases, targets, { waitMs, priority, traceId, signal, lock, read: change.yields ? [] : read }),
     ).catch((error: unknown) => Promise.reject(endedUnder(underLock, error, trees[0])));
   }
 
@@ -318,10 +321,4 @@ const targetOf = ({ path, kind }: TreeIntent) => (kind === "REMOVE_DIRECTORY" ? 
 function givenUp({ operation: operationId, large }: OperationRecord): NotPublishedError {
   const obstacle = "The plan of its publication is damaged, so some of its paths still hold what they held before.";
   return new NotPublishedError({ paths: large?.trees ?? [], operationId, obstacle, isGivenUp: true }, undefined);
-}
-
-function* pathsOf({ intents, wholes = [], checks = [] }: LargeChange): Generator<FilePath> {
-  for (const list of [intents, wholes, checks]) for (const { path } of list) yield path;
-  for (const whole of wholes) if (whole.action !== "delete") yield whole.target;
-  for (const { source } of intents) if (source?.from === "held") yield source.path;
 }

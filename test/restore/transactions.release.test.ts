@@ -25,14 +25,14 @@ const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
   ...more,
 });
 
-test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", () => {
-  const transactionsOf = (steps: readonly Step[], stepsMin = 2) =>
-    withTransactions(steps, stepsMin).map(({ group }) => group);
-  assert.deepEqual(transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
-  assert.deepEqual(transactionsOf(Array(33).fill(stepOf(MIB))), [...Array(32).fill(0), 32]);
+test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", async () => {
+  const transactionsOf = async (steps: readonly Step[], stepsMin = 2) =>
+    (await withTransactions(steps, stepsMin)).map(({ group }) => group);
+  assert.deepEqual(await transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
+  assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB))), [...Array(32).fill(0), 32]);
   const [file, gone, idle] = [stepOf(1), stepOf(0, { change: { kind: "DELETE" } }), stepOf(1, { change: undefined })];
   const later = { ...file, round: 1 };
-  assert.deepEqual(transactionsOf([idle, idle, gone, gone, file, file, later]), [
+  assert.deepEqual(await transactionsOf([idle, idle, gone, gone, file, file, later]), [
     undefined,
     undefined,
     2,
@@ -41,14 +41,14 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
     4,
     undefined,
   ]);
-  assert.deepEqual(transactionsOf([stepOf(MIB + 1), file, file]), [0, 0, undefined]);
+  assert.deepEqual(await transactionsOf([stepOf(MIB + 1), file, file]), [0, 0, undefined]);
   const paths = ["a", "b", "a/1", "b/1"] as FilePath[];
   const named = paths.map((path) => stepOf(0, { path }));
   assert.deepEqual(
-    withTransactions(named, 2).map(({ path }) => path),
+    (await withTransactions(named, 2)).map(({ path }) => path),
     paths.toSorted(),
   );
-  assert.deepEqual(withTransactions(named, 5), named);
+  assert.deepEqual(await withTransactions(named, 5), named);
 });
 
 /** A tree whose files held their own names at `point`, and hold "new" now. */

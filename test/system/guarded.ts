@@ -71,9 +71,9 @@ export class Guarded {
     return writeFile(this.config.identityFile, JSON.stringify({ tokens }));
   }
 
-  start(more: Readonly<Record<string, unknown>> = {}): Promise<Replica> {
+  start(more: Readonly<Record<string, unknown>> = {}, main?: string): Promise<Replica> {
     const { cleanup, volume, redis, config } = this;
-    return startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, ...more } });
+    return startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, ...more }, main });
   }
 
   /** The caller with this name. Without one, it sends no token. */

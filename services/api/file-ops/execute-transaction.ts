@@ -8,6 +8,7 @@ import {
   type TransactionOperation,
 } from "#gen/file_ops_service_pb.js";
 import type { Content } from "../../model/content.js";
+import { forEachInSlices, inSlices, mapInSlices } from "../../model/event-loop.js";
 import type { Check, Intent, Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -69,9 +70,12 @@ const SPARED: readonly ((item: TransactionItem) => void)[] = [
  * committed, because each repeated call gets the same answer. What is left always fits: 1,000 times the longest path
  * and about 500 bytes.
  */
-function deliverable(response: ExecuteTransactionResponse): ExecuteTransactionResponse {
+async function deliverable(response: ExecuteTransactionResponse): Promise<ExecuteTransactionResponse> {
   for (const spare of SPARED) {
-    if (sizeOf(ExecuteTransactionResponseSchema, response) <= ANSWER_BYTES_MAX) break;
+    const schema = ExecuteTransactionResponseSchema;
+    let sizeBytes = sizeOf(schema, { ...response, items: [] });
+    await forEachInSlices(response.items, (item) => (sizeBytes += sizeOf(schema, create(schema, { items: [item] }))));
+    if (sizeBytes <= ANSWER_BYTES_MAX) break;
     response.abridged = true;
     for (const item of response.items) spare(item);
   }
@@ -98,7 +102,8 @@ export class ExecuteTransaction {
     using _held = this.mutations.hold(this.checkSize(operations), context);
     this.mutations.enter();
     const steps: Step[] = [];
-    for (const [at, operation] of operations.entries()) steps.push(await this.read(operation, `operations[${at}]`));
+    for await (const [at, operation] of inSlices(operations.entries()))
+      steps.push(await this.read(operation, `operations[${at}]`));
     const intents = steps.flatMap((step) => step.intents);
     if (intents.length === 0) refuse("operations", "must contain at least one change");
     const checks = distinct(steps.flatMap((step) => step.checks));
@@ -106,8 +111,8 @@ export class ExecuteTransaction {
     // Without a path, since each one has its own item.
     const result = await this.mutations.resultOf(undefined, finished, context);
     const { record } = finished.receipt;
-    const items = steps.map((step) => this.itemOf(step, record));
-    return deliverable(create(ExecuteTransactionResponseSchema, { result, items }));
+    const items = await mapInSlices(steps, (step) => this.itemOf(step, record));
+    return await deliverable(create(ExecuteTransactionResponseSchema, { result, items }));
   }
 
   private checkSize(operations: readonly TransactionOperation[]): number {

@@ -16,10 +16,10 @@ import { writeFile } from "./write-file.js";
 /** So many answers fit into a message even with the longest paths and the most extended attributes. */
 const ANSWERS_MAX = 32;
 
-function writesIn({ write, writes }: WriteFilesRequest): (WriteFileRequest | undefined)[] {
-  if (writes.length === 0) return [write];
+function* writesIn({ write, writes }: WriteFilesRequest): Generator<WriteFileRequest | undefined> {
+  if (writes.length === 0) return yield write;
   // Decoded bytes are a view of their message, all of which one cached record would keep in memory (I14).
-  return (write ? [write, ...writes] : writes).map((each) => ({ ...each, data: Buffer.from(each.data) }));
+  for (const each of write ? [write, ...writes] : writes) yield { ...each, data: Buffer.from(each.data) };
 }
 
 const shortened = ({ file, replayed, validatedOnly }: MutationResult) => ({

@@ -61,11 +61,12 @@ export class Admission {
     this.caller = caller;
     this.policiesVersion = this.policies?.version;
     for (const [rights, stop] of this.parts) {
+      const withdraw = (error: unknown) => this.parts.delete(rights) && stop(error);
       try {
         rights.confirm(caller);
+        rights.confirmSeries()?.catch(withdraw);
       } catch (error) {
-        this.parts.delete(rights);
-        stop(error);
+        withdraw(error);
       }
     }
   }

@@ -1,4 +1,5 @@
 import { LimitExceededError } from "../../errors/index.js";
+import { yieldIfDue } from "../../model/event-loop.js";
 import { within } from "../../model/waiting.js";
 import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
@@ -24,6 +25,7 @@ export async function sendStream(
   const { signal } = ended;
   const stalled = () => new LimitExceededError({ field: "stream", limit: `${idleMs} ms without taking a message` });
   for await (const message of output) {
+    await yieldIfDue();
     const verifying = admission?.check();
     if (verifying) await verifying;
     signal.throwIfAborted();

@@ -20,9 +20,10 @@ import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { type CallHoldings, type CallPlaceLimits, CallPlaces } from "./call-places.js";
+import { decode, decodeEarly } from "./call-request.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
-import { type Request, readRequest, Undecoded, Unreadable } from "./definition.js";
+import type { Request } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
 import { readable, readableOne } from "./requests.js";
@@ -202,7 +203,8 @@ export class Calls {
       const credentials = callers && credentialsOf(call.wire);
       if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
       this.admit(call, host);
-      decode(call);
+      const decoding = decode(call);
+      if (decoding) await decoding;
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.authorize(call);
       call.holdings?.take(call.rights);
@@ -258,7 +260,8 @@ export class Calls {
     // The call may have been answered meanwhile. A change that began after that would contradict the answer.
     if (ended.reason !== undefined) throw ended.reason;
     call.holdings = this.places.enter(caller, method);
-    if (this.callerLimits.isSet) call.allowance = this.callerLimits.admit(caller, host, method, () => decode(call));
+    if (this.callerLimits.isSet)
+      call.allowance = this.callerLimits.admit(caller, host, method, () => decodeEarly(call));
   }
 
   /** Asks the policies before anything is looked at, so that the answer does not depend on what is there. */
@@ -330,7 +333,7 @@ export class Calls {
     if (call.callback) call.callback(status, null);
     else call.wire.emit("error", status);
     // An entry has the paths of its request. Most of a flood is only counted, and stays undecoded.
-    if (call.audit && !call.audit.onlyCounts(failure)) decode(call);
+    if (call.audit && !call.audit.onlyCounts(failure)) decodeEarly(call);
     call.audit?.failed(failure, facts);
   }
 }
@@ -349,15 +352,6 @@ const contextOf = ({ caller, rights, admission, audit, span, facts, ended }: Ope
     return ended.signal;
   },
 });
-
-/** Decodes the request once, and notes it for the audit trail. Undefined for a stream, and for what cannot be decoded. */
-function decode({ method, wire, audit }: OpenCall): object | undefined {
-  if (streamsRequests(method)) return undefined;
-  if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes);
-  if (wire.request instanceof Unreadable) return undefined;
-  audit?.note(wire.request);
-  return wire.request;
-}
 
 /** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
 async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
@@ -381,15 +375,16 @@ const behindAbort = (error: unknown): unknown =>
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
 function inputOf({ method, wire, audit, rights, admission, allowance, holdings, ended, drained }: OpenCall): unknown {
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
-  return readable(wire as RequestStream, drained.signal, (message) => {
-    // Each of many changes is refused and recorded by itself, by the handler.
-    if (!hasManyChanges(method)) {
-      audit?.note(message);
-      rights.admit(message);
-      holdings?.take(rights);
-    } else if (!holdings?.isTaken) holdings?.take(rights.tried(message));
+  return readable(wire as RequestStream, method.input, drained.signal, (message) => {
     const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
-    return admission?.check()?.then(pace) ?? pace();
+    const goOn = () => {
+      if (!holdings?.isTaken) holdings?.take(hasManyChanges(method) ? rights.tried(message) : rights);
+      return admission?.check()?.then(pace) ?? pace();
+    };
+    // Each of many changes is refused and recorded by itself, by the handler.
+    if (hasManyChanges(method)) return goOn();
+    audit?.note(message);
+    return rights.admitPart(message)?.then(goOn) ?? goOn();
   });
 }
 

@@ -4,6 +4,7 @@ import type { Callers, Credentials } from "../../access/callers.js";
 import { Rate } from "../../access/rate.js";
 import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
+import { forEachInSlices } from "../../model/event-loop.js";
 import { Tally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
 
@@ -85,7 +86,8 @@ export class CallerLimits {
     // To end a transfer halfway would waste what it has sent, so it is slowed down instead.
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
       await calls?.pace(key, writesIn(message), signal);
-      const amount = contentBytesOf(message);
+      let amount = 0;
+      await forEachInSlices(carriersIn(message), (each) => (amount += contentBytesOf(each)));
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
       // Otherwise a stream of empty chunks would pass both rates.
       else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
@@ -103,6 +105,10 @@ export class CallerLimits {
 
 const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly object[] }): number =>
   writes.length + (write ? 1 : 0);
+
+/** The parts of a message of a stream that may have content. A list of operations has none. */
+const carriersIn = ({ part, write, writes = [] }: { part?: { case?: string }; write?: object; writes?: object[] }) =>
+  part?.case === "operations" ? [] : [{ part, write }, ...writes];
 
 const isEmptyChunk = ({ part }: { part?: { case?: string } }): boolean => part?.case === "chunk";
 

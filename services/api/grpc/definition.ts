@@ -11,10 +11,9 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import type * as grpc from "@grpc/grpc-js";
-import { LimitExceededError } from "../../errors/index.js";
 import { encoderOf } from "./chunk-frame.js";
 import { Frames } from "./frames.js";
-import { FIELDS_MAX, hasTooManyFields } from "./request-fields.js";
+import { decodeInSlices, hasMoreFields, STEP_FIELDS_MAX } from "./request-fields.js";
 
 export type Request<M extends DescMethod> = MessageShape<M["input"]>;
 
@@ -26,20 +25,25 @@ export class Unreadable {
   constructor(readonly cause: unknown) {}
 }
 
-/** The one request of a call as it has arrived. It is decoded only when its caller's limits have admitted the call. */
+/**
+ * A request as it has arrived. The one request of a call is decoded only when its caller's limits have admitted the call,
+ * and one of many fields only in slices.
+ */
 export class Undecoded {
   constructor(readonly bytes: Uint8Array) {}
 }
 
-export function readRequest(schema: DescMessage, bytes: Uint8Array): Message | Unreadable {
+/** A request of more than `fieldsMax` fields stays undecoded. */
+export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = STEP_FIELDS_MAX): object {
   try {
-    if (hasTooManyFields(schema, bytes))
-      return new Unreadable(new LimitExceededError({ field: "request", limit: `${FIELDS_MAX} fields` }));
-    return fromBinary(schema, bytes);
+    return hasMoreFields(schema, bytes, fieldsMax) ? new Undecoded(bytes) : fromBinary(schema, bytes);
   } catch (error) {
     return new Unreadable(error);
   }
 }
+
+export const readInSlices = (schema: DescMessage, { bytes }: Undecoded): Promise<Message | Unreadable> =>
+  decodeInSlices(schema, bytes).catch((error: unknown) => new Unreadable(error));
 
 /** Serializes one message, or several that are sent in one write. */
 function serializerOf(schema: DescMessage): grpc.serialize<unknown> {

@@ -1,28 +1,86 @@
-import type { DescMessage } from "@bufbuild/protobuf";
-import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
+import { type DescField, type DescMessage, type Message, mergeFromBinary } from "@bufbuild/protobuf";
+import { type ReflectList, type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
+import { LimitExceededError } from "../../errors/index.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import { Serial } from "../../model/serial.js";
 
 /**
  * How many fields a request may have, with those of the messages in it. Two bytes make an entry of a list, which takes
- * hundreds in memory: a few megabytes of them would stop the event loop for seconds, before their caller is even known.
+ * hundreds in memory.
  */
-export const FIELDS_MAX = 200_000;
-/** As deep as protobuf-es decodes. */
-const DEPTH_MAX = 100;
+const FIELDS_MAX = 200_000;
+/** In the maps and lists of texts of one message, which handlers take in one step. No file has so many attributes. */
+const ENTRIES_MAX = 20_000;
+/** So many fields are decoded in one step. */
+export const STEP_FIELDS_MAX = 500;
+/** Larger requests are decoded one after the other. Side by side they could fill the memory before any right is asked. */
+const SIDE_BY_SIDE_FIELDS_MAX = 5_000;
+const large = new Serial();
 
 /** Counts without decoding, and skips contents. Throws for bytes that are no message. */
-export const hasTooManyFields = (schema: DescMessage, bytes: Uint8Array): boolean =>
-  bytes.length > 2 * FIELDS_MAX && leftAfter(schema, bytes, FIELDS_MAX, 0) < 0;
+export const hasMoreFields = (schema: DescMessage, bytes: Uint8Array, fieldsMax: number): boolean =>
+  bytes.length > 2 * fieldsMax && leftAfter(schema, bytes, fieldsMax) < 0;
 
-function leftAfter(schema: DescMessage, bytes: Uint8Array, fieldsMax: number, depth: number): number {
+function leftAfter(schema: DescMessage, bytes: Uint8Array, fieldsMax: number): number {
   const reader = new BinaryReader(bytes);
-  let left = depth > DEPTH_MAX ? -1 : fieldsMax;
+  let left = fieldsMax;
   while (reader.pos < reader.len && left >= 0) {
-    const [number, type] = reader.tag();
-    const field = schema.fields.find((each) => each.number === number);
-    const inner = type === WireType.LengthDelimited && field?.fieldKind !== "map" ? field?.message : undefined;
-    left -= 1;
-    if (inner) left = leftAfter(inner, reader.bytes(), left, depth + 1);
-    else reader.skip(type, number);
+    const { inner } = nextField(schema, reader);
+    left = inner ? leftAfter(inner.schema, inner.bytes, left - 1) : left - 1;
   }
   return left;
+}
+
+/** `inner` is set for a field that holds a message. No request holds one of its own type, so the depth is small. */
+function nextField(schema: DescMessage, reader: BinaryReader) {
+  const [number, type] = reader.tag();
+  const field = schema.fields.find((each) => each.number === number);
+  if (type === WireType.LengthDelimited && field?.fieldKind !== "map" && field?.message)
+    return { field, inner: { schema: field.message, bytes: reader.bytes() } };
+  reader.skip(type, number);
+  return { field, inner: undefined };
+}
+
+/** Decodes a request of many fields. Throws LIMIT_EXCEEDED for too many, and other errors for bytes that are no message. */
+export async function decodeInSlices(schema: DescMessage, bytes: Uint8Array): Promise<Message> {
+  const request = reflect(schema);
+  const decode = () => merge(request, bytes, { fields: 0 });
+  await yieldIfDue();
+  await (hasMoreFields(schema, bytes, SIDE_BY_SIDE_FIELDS_MAX) ? large.run(decode) : decode());
+  return request.message;
+}
+
+/** Protobuf lets a message be decoded in pieces that end between two fields: each is merged into the ones before. */
+async function merge(target: ReflectMessage, bytes: Uint8Array, counts: { fields: number }): Promise<void> {
+  const { desc, message } = target;
+  const reader = new BinaryReader(bytes);
+  let entries = 0;
+  for (let from = 0; from < bytes.length; from = reader.pos) {
+    await yieldIfDue();
+    for (let left = STEP_FIELDS_MAX; ; ) {
+      const at = reader.pos;
+      const { field, inner } = nextField(desc, reader);
+      const innerLeft = inner ? leftAfter(inner.schema, inner.bytes, STEP_FIELDS_MAX) : STEP_FIELDS_MAX;
+      const fields = innerLeft < 0 ? 1 : 1 + STEP_FIELDS_MAX - innerLeft;
+      counts.fields += fields;
+      if (counts.fields > FIELDS_MAX) throw new LimitExceededError({ field: "request", limit: `${FIELDS_MAX} fields` });
+      if (!inner && field && ++entries > ENTRIES_MAX)
+        throw new LimitExceededError({ field: field.name, limit: `${ENTRIES_MAX} entries` });
+      left -= fields;
+      if (innerLeft >= 0 && left > 0 && reader.pos < bytes.length) continue;
+      mergeFromBinary(desc, message, bytes.subarray(from, innerLeft < 0 ? at : reader.pos));
+      if (inner && innerLeft < 0) await merge(opened(target, field), inner.bytes, counts);
+      break;
+    }
+  }
+}
+
+/** The message that the next occurrence of `field` would fill. */
+function opened(target: ReflectMessage, field: DescField): ReflectMessage {
+  const empty = new BinaryWriter().tag(field.number, WireType.LengthDelimited).uint32(0).finish();
+  mergeFromBinary(target.desc, target.message, empty);
+  const value = target.get(field);
+  const list = field.fieldKind === "list" ? (value as ReflectList) : undefined;
+  return (list ? list.get(list.size - 1) : value) as ReflectMessage;
 }

@@ -1,8 +1,8 @@
-import { isMessage } from "@bufbuild/protobuf";
+import { type DescMessage, isMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
-import { Unreadable } from "./definition.js";
+import { readInSlices, Undecoded, Unreadable } from "./definition.js";
 import { ReadAhead } from "./read-ahead.js";
 import { roundTrip } from "./round-trip.js";
 
@@ -22,6 +22,7 @@ function isOpenEnded(message: object): boolean {
 /** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */
 export async function* readable(
   call: grpc.ServerReadableStream<object, object>,
+  schema: DescMessage,
   drained: AbortSignal,
   admit: (message: object) => Promise<void> | undefined,
 ): AsyncGenerator<object> {
@@ -43,7 +44,9 @@ export async function* readable(
         else messages.next().then(resolve, reject);
       });
       if (next.done) break;
-      const message = readableOne(next.value);
+      const message = readableOne(
+        next.value instanceof Undecoded ? await readInSlices(schema, next.value) : next.value,
+      );
       needsTrueEnd ||= isOpenEnded(message);
       if (isMessage(message, UploadFileRequestSchema)) readAhead ??= new ReadAhead(call);
       readAhead?.adjust();

@@ -2,16 +2,14 @@ import assert from "node:assert/strict";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { Labels, Policies } from "../../access/policy-set.js";
-import { type Need, type Row, RPC_TABLE } from "../../access/rpc-table.js";
+import { ENTRIES_MAX, NEEDS_MAX, type Need, type Row, RPC_TABLE } from "../../access/rpc-table.js";
 import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError } from "../../errors/index.js";
+import { forEachInSlices } from "../../model/event-loop.js";
+import { type FilePath, isWithin, parentOf } from "../../model/path.js";
 import { canonicalDirectory } from "./canonical-path.js";
 import { checkLabels, refuse } from "./fields.js";
 import { streamsRequests } from "./method-kind.js";
-
-/** A request has at most 1,000 operations or targets, with three needs each. More would only cost decisions. */
-const ENTRIES_MAX = 1_000;
-const NEEDS_MAX = 3 * ENTRIES_MAX;
 
 /**
  * What the caller of one call may do, and what the answer may show. This class is for a replica without policies, where
@@ -37,6 +35,11 @@ export class Rights {
   /** Throws unless the caller may do what a request asks for. Called before anything is looked at. */
   admit(_request: object): void {}
 
+  /** The same for one message of a stream. */
+  admitPart(_message: object): Promise<void> | undefined {
+    return undefined;
+  }
+
   /** The same for what only a handler finds out, such as the paths of the lock that a request names. */
   admitNeeds(_needs: readonly Need[], _labels: Labels): void {}
 
@@ -45,6 +48,11 @@ export class Rights {
 
   /** Throws unless it still may. `caller` has its present groups, which then count for the rest of the call. */
   confirm(_caller?: Caller): void {}
+
+  /** The same for the many needs of a large transaction. It decides for the caller that `confirm` got last. */
+  confirmSeries(): Promise<void> | undefined {
+    return undefined;
+  }
 
   /** Throws unless it may do the same to all that is below the paths. Called when one of them is a directory. */
   confirmTrees(): void {}
@@ -118,8 +126,8 @@ export class CallerRights extends Rights {
   private needs: readonly Need[] = [];
   private labels: Labels = {};
   private hasAdmitted = false;
-  /** The needs of a large transaction. They are too many to decide again while nothing has changed. */
-  private series: { readonly needs: Need[]; version: number; caller: Caller } | undefined;
+  /** The needs of a large transaction, which all lie in `tree`. They are too many to decide again while nothing has changed. */
+  private series: { readonly needs: Need[]; tree?: string; version: number; caller: Caller } | undefined;
 
   constructor(
     private readonly policies: Policies,
@@ -134,15 +142,22 @@ export class CallerRights extends Rights {
   }
 
   override admit(request: object): void {
-    const row = rowOf(this.method);
-    const needs = row.needs(request);
-    if (row.isSeries) {
-      if (!this.series) this.labels = labelsOf(request);
-      this.admitMore(needs);
-    } else if (needs.length > NEEDS_MAX)
+    const needs = rowOf(this.method).needs(request);
+    if (needs.length > NEEDS_MAX)
       refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${ENTRIES_MAX} entries`);
     else if (needs.length > 0) this.admitNeeds(needs, labelsOf(request));
     this.hasAdmitted ||= needs.length > 0 || !streamsRequests(this.method);
+  }
+
+  override admitPart(message: object): Promise<void> | undefined {
+    const { series } = rowOf(this.method);
+    if (!series) return void this.admit(message);
+    if (!this.series) this.labels = labelsOf(message);
+    this.admitMore([]);
+    return forEachInSlices(series(message), (need) => {
+      this.admitMore([need]);
+      this.hasAdmitted = true;
+    });
   }
 
   override admitNeeds(needs: readonly Need[], labels: Labels): void {
@@ -157,17 +172,24 @@ export class CallerRights extends Rights {
     for (const { action, path, field, extent } of needs) {
       const need = { action, path: canonicalDirectory(path, field), field: "path", extent };
       this.series.needs.push(need);
+      this.series.tree ??= need.path;
+      while (!isWithin(need.path, this.series.tree)) this.series.tree = parentOf(this.series.tree as FilePath);
       this.demand(need);
     }
   }
 
   override confirm(caller = this.caller): void {
-    const { series, policies } = this;
     this.caller = caller;
     for (const need of this.needs) this.demand(need);
-    if (!series || (series.version === policies.version && series.caller === caller)) return;
-    for (const need of series.needs) this.demand(need);
-    Object.assign(series, { version: policies.version, caller });
+  }
+
+  override confirmSeries(): Promise<void> | undefined {
+    const { series, caller } = this;
+    const { version } = this.policies;
+    if (!series || (series.version === version && series.caller === caller)) return undefined;
+    return forEachInSlices(series.needs, (need) => this.demand(need)).then(() => {
+      Object.assign(series, { version, caller });
+    });
   }
 
   override confirmTrees(): void {
@@ -213,7 +235,8 @@ export class CallerRights extends Rights {
   }
 
   override mayReadAllSent(): boolean {
-    return (this.series?.needs ?? this.needs).every(({ path }) => this.mayReadAll(path));
+    const { needs = this.needs, tree = "" } = this.series ?? {};
+    return needs.length > NEEDS_MAX ? this.mayReadAll(tree) : needs.every(({ path }) => this.mayReadAll(path));
   }
 
   override hasSent(path: string): boolean {

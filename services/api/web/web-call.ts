@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { encoderOf } from "../grpc/chunk-frame.js";
-import { readRequest, Unreadable } from "../grpc/definition.js";
+import { Undecoded, Unreadable } from "../grpc/definition.js";
 import type { EncodedMessage } from "../grpc/frames.js";
 import type { Session, UnaryCallback, Wire, WireStatus } from "../grpc/wire.js";
 
@@ -35,7 +35,7 @@ function sessionOf(socket: Socket): Session {
 
 /** One call in gRPC-Web: gRPC's frames in the bodies of HTTP/1.1, with the trailers as the last frame. */
 export class WebCall extends EventEmitter implements Wire {
-  readonly request: object;
+  request: object;
   readonly metadata: Wire["metadata"];
   readonly session: Session;
   private readonly encode: (message: object) => EncodedMessage;
@@ -48,7 +48,7 @@ export class WebCall extends EventEmitter implements Wire {
   ) {
     super();
     const isOne = body.length >= HEAD_BYTES && body[0] === MESSAGE && body.readUInt32BE(1) === body.length - HEAD_BYTES;
-    this.request = isOne ? readRequest(method.input, body.subarray(HEAD_BYTES)) : new Unreadable("not one frame");
+    this.request = isOne ? new Undecoded(body.subarray(HEAD_BYTES)) : new Unreadable("not one frame");
     this.metadata = { get: (name) => [headers[name] ?? []].flat() };
     this.session = sessionOf(socket);
     this.encode = encoderOf(method.output);

@@ -28,6 +28,8 @@ const ROUNDS_MAX = 3;
 const PARALLEL = 16;
 /** How long one path waits for its lease. Several never wait together, since their writers would queue behind them. */
 const LOCK_WAIT_MS = 3_000;
+/** A call at work, such as a sync, ends by itself. Behind one the wait is doubled up to this, for 13 minutes in all. */
+const LOCK_WAIT_MS_MAX = 384_000;
 /** A capture asks for room each time that it has copied this much. */
 const ROOM_LOOK_BYTES = 32 * 1024 * 1024;
 const NO_PRECONDITION = { etag: undefined, ifRevision: undefined };
@@ -130,11 +132,13 @@ export class Journaling {
     this.copies.set(item, { name, ...(await store.sumsOf(file, copied.stat.sizeBytes, paths)) });
   }
 
-  private async recordAll(items: readonly Item[]): Promise<Item[]> {
+  private async recordAll(items: readonly Item[], waitMs = items.length > 1 ? 0 : LOCK_WAIT_MS): Promise<Item[]> {
     try {
-      return await this.record(items, items.length > 1 ? 0 : LOCK_WAIT_MS);
+      return await this.record(items, waitMs);
     } catch (error) {
       if (error instanceof LockFencedError || error instanceof LockLostError) return [...items];
+      if (error instanceof LockTimeoutError && error.isHeldByCall && waitMs > 0 && waitMs < LOCK_WAIT_MS_MAX)
+        return await this.recordAll(items, 2 * waitMs);
       const { cause } = error as Error;
       if (cause instanceof UnpublishedError) return await this.recordBeside(items, cause);
       if (!(error instanceof LockTimeoutError || error instanceof LockDeadlockError)) throw error;

@@ -3,7 +3,9 @@
  * manifest, and then looks for batons. A writer makes its baton, and then looks for an offer. So one sees the other
  * (docs/internals/forgetting.md).
  */
+
 import { eachOf } from "../../model/each.js";
+import { mapInSlices } from "../../model/event-loop.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { shardOf } from "../../storage/protocol/baton.js";
 import type { Volume } from "../../volume/volume.js";
@@ -29,7 +31,7 @@ export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Prom
   const hot = new Set<FilePath>();
   // A shard that is made after this listing has only batons that are made after it.
   const shards = await list("batons");
-  const hashed = shards.size > 0 ? paths.map((path) => ({ path, hash: pathHash(path) })) : [];
+  const hashed = await mapInSlices(shards.size > 0 ? paths : [], (path) => ({ path, hash: pathHash(path) }));
   await eachOf(
     Map.groupBy(hashed, ({ hash }) => shardOf(hash)),
     PARALLEL,

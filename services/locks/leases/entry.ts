@@ -18,6 +18,8 @@ export interface Owner {
   readonly spanId: string;
   /** True for a lock of LockService. */
   readonly isClientLock: boolean;
+  /** True for the lease of a restore or a tree job, which may last for hours. */
+  readonly isJob?: true | undefined;
   readonly priority: number;
   /**
    * When it began to wait, in milliseconds since 1970 by the replica's clock. Of several parties in a deadlock cycle, the

@@ -1,5 +1,8 @@
+import { LockTimeoutError } from "../../errors/index.js";
 import type { FilePath } from "../../model/path.js";
+import { READING_WAIT_MS } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
+import { pathTarget } from "./target.js";
 
 /**
  * Thrown when the volume's lease stops lending while a request collects several paths. The request gives back what it
@@ -11,14 +14,43 @@ export class NotLentError extends Error {}
  * The sorted paths of a request that locks several single paths exclusively, with no party and no client's lock;
  * undefined for any other request.
  */
-export function alonePaths({ targets, under = "", owner }: LeaseRequest): readonly FilePath[] | undefined {
-  if (targets.length < 2 || under !== "" || owner.party !== "") return undefined;
+export function alonePaths({
+  targets: changed,
+  read = [],
+  under = "",
+  owner,
+}: LeaseRequest): readonly FilePath[] | undefined {
+  if (changed.length + read.length < 2 || under !== "" || owner.party !== "") return undefined;
+  const targets = [...changed, ...read];
   const isAlone = targets.every(({ scope, mode }) => scope === "path" && mode === "exclusive");
   return isAlone ? [...new Set(targets.map(({ path }) => path as FilePath))].sort() : undefined;
 }
 
+/**
+ * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such requests cannot
+ * deadlock. Returns undefined when that lease is not here, or ends meanwhile.
+ */
+export async function borrow(
+  acquire: (request: LeaseRequest) => Promise<HeldLease>,
+  paths: readonly FilePath[],
+  request: LeaseRequest,
+): Promise<HeldLease | undefined> {
+  const holds: HeldLease[] = [];
+  // It holds the first paths while it waits for the next. Of those that it only reads, it must soon let go.
+  const waitMs = request.read?.length ? Math.min(READING_WAIT_MS, request.waitMs) : request.waitMs;
+  try {
+    for (const path of paths) holds.push(await acquire({ ...request, targets: [pathTarget(path)], waitMs }));
+    return jointLease(holds);
+  } catch (error) {
+    for (const hold of holds) hold.release();
+    if (error instanceof NotLentError || (error instanceof LockTimeoutError && waitMs < request.waitMs))
+      return undefined;
+    throw error;
+  }
+}
+
 /** Joins the leases on several paths into one. */
-export function jointLease(holds: readonly HeldLease[]): HeldLease {
+function jointLease(holds: readonly HeldLease[]): HeldLease {
   const [first] = holds as [HeldLease];
   // The coming change will be the last one on each path, and is not noted on each lease. So forget the older ones.
   for (const hold of holds) hold.lastOperation = undefined;
@@ -32,7 +64,7 @@ export function jointLease(holds: readonly HeldLease[]): HeldLease {
     assertHeld: () => {
       for (const hold of holds) hold.assertHeld();
     },
-    waitedMs: holds.reduce((sum, { waitedMs }) => sum + waitedMs, 0),
+    waitedMs: (holds.at(-1) as HeldLease).waitedMs,
     hasWaited: holds.some(({ hasWaited }) => hasWaited),
     waitedFor: holds.find(({ waitedFor }) => waitedFor)?.waitedFor,
     isKept: true,

@@ -6,7 +6,7 @@ import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { isKeptTreeLease, isPathLease, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
-import { alonePaths, jointLease, NotLentError } from "./joint-lease.js";
+import { alonePaths, borrow, NotLentError } from "./joint-lease.js";
 import { KeptTreeLease } from "./kept-tree-lease.js";
 import { KeptTrees } from "./kept-trees.js";
 import { type LeaseLimits, queueMs } from "./lease-limits.js";
@@ -14,9 +14,9 @@ import { NewEntries } from "./new-entries.js";
 import type { PathLease } from "./path-lease.js";
 import { PathQueues } from "./path-queues.js";
 import { type Granted, Quorum } from "./quorum.js";
+import { acquireReading } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
 import { LockServer, type Safety } from "./server.js";
-import { pathTarget } from "./target.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
 
@@ -117,18 +117,21 @@ export class Leases {
    */
   async acquire(request: LeaseRequest): Promise<HeldLease> {
     const several = request.isShortLived ? alonePaths(request) : undefined;
-    const endMs = performance.now() + request.waitMs;
     // One rank for all attempts, so that the request keeps its place in the queue.
     const rank = this.entries.rankOf(request);
-    const borrowed = several && (await this.trees.ready(several)) && (await this.borrow(several, request, rank, endMs));
+    if (!several && !request.read?.length) return this.acquireOne(request, rank);
+    const timed = { ...request, sinceMs: performance.now() };
+    const lent = (each: LeaseRequest) => this.acquireOne(each, rank, true);
+    const borrowed = several && (await this.trees.ready(several)) && (await borrow(lent, several, timed));
     if (borrowed) return borrowed;
-    const waitMs = several ? Math.max(0, endMs - performance.now()) : request.waitMs;
-    return this.acquireOne({ ...request, waitMs }, rank, false);
+    return request.read?.length
+      ? acquireReading(this.acquireOne.bind(this), timed, rank)
+      : this.acquireOne(timed, rank);
   }
 
-  private async acquireOne(request: LeaseRequest, rank: number, isLentOnly: boolean): Promise<HeldLease> {
+  private async acquireOne(request: LeaseRequest, rank: number, isLentOnly = false): Promise<HeldLease> {
     const entry = this.entries.entryOf(request, rank, this.incarnation);
-    const waiter = new Waiter(entry, this.quorum.majority, request.isShortLived ?? false, isLentOnly);
+    const waiter = new Waiter(entry, this.quorum.majority, request.isShortLived ?? false, isLentOnly, request.sinceMs);
     const path = soloPath(entry);
     this.waiters.set(entry.id, waiter);
     if (path) this.queues.join(path, waiter);
@@ -140,30 +143,6 @@ export class Leases {
     } finally {
       this.waiters.delete(entry.id);
       if (waiter.hasAsked) this.askers -= 1;
-    }
-  }
-
-  /**
-   * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such
-   * requests cannot deadlock. Returns undefined when that lease is not here, or ends meanwhile.
-   */
-  private async borrow(
-    paths: readonly FilePath[],
-    request: LeaseRequest,
-    rank: number,
-    endMs: number,
-  ): Promise<HeldLease | undefined> {
-    const holds: HeldLease[] = [];
-    try {
-      for (const path of paths) {
-        const waitMs = Math.max(0, endMs - performance.now());
-        holds.push(await this.acquireOne({ ...request, targets: [pathTarget(path)], waitMs }, rank, true));
-      }
-      return jointLease(holds);
-    } catch (error) {
-      for (const hold of holds) hold.release();
-      if (error instanceof NotLentError) return undefined;
-      throw error;
     }
   }
 
@@ -187,7 +166,8 @@ export class Leases {
         continue;
       }
       const waitedMs = performance.now() - waiter.sinceMs;
-      if (waitedMs >= waitMs && !waiter.handed) throw timeoutOf(waiter, request.path, waitedMs);
+      if (waitedMs >= waitMs && !waiter.handed)
+        throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
       // Jitter keeps replicas that lost the same race from meeting again.
       const againMs = mayAsk ? this.lookMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
       await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
@@ -205,7 +185,7 @@ export class Leases {
   /** Asks the lock servers once. Returns undefined when the request has to wait. */
   private async ask(
     waiter: Waiter,
-    { path, onAsking }: LeaseRequest,
+    { path, onAsking, onBlocked }: LeaseRequest,
     waitMs: number,
   ): Promise<GrantedLease | undefined> {
     const { entry } = waiter;
@@ -225,9 +205,10 @@ export class Leases {
     waiter.unavailable = vote.is === "early" || vote.is === "silent" ? vote.error : undefined;
     if (vote.is === "refused") {
       waiter.mayDeadlock = vote.parties;
-      waiter.waitedFor = vote.blocker?.entry.owner ?? waiter.waitedFor;
+      waiter.blocker = vote.blocker ?? waiter.blocker;
       const blocker = vote.blocker?.entry.id ?? "";
       waiter.leastWaitMs = isKeptTreeLease(blocker) ? VOLUME_WAIT_MS : isPathLease(blocker) ? KEPT_WAIT_MS : 0;
+      if (vote.blocker) onBlocked?.(vote.blocker);
     }
     return undefined;
   }
@@ -263,7 +244,7 @@ export class Leases {
     const isKept = held.entry.id !== entry.id;
     if (isKept && hasAsked) void this.quorum.release(entry.id, entry.targets, "leaves");
     // Within the replica, the waiter waited for the lease's last user.
-    const waitedFor = (isKept && hasSlept ? held.user : undefined) ?? waiter.waitedFor;
+    const waitedFor = (isKept && hasSlept ? held.user : undefined) ?? waiter.blocker?.entry.owner;
     held.user = entry.owner;
     let isReleased = false;
     return {

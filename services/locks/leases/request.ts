@@ -1,12 +1,17 @@
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { LockEntry, Owner } from "./entry.js";
+import type { LockRow } from "./server.js";
 import type { Target } from "./target.js";
 
 export interface LeaseRequest {
   readonly targets: readonly Target[];
+  /** More targets, which the caller only reads. A long wait holds up no change of these (`reading.ts`). */
+  readonly read?: readonly Target[] | undefined;
   /** The path that errors name. */
   readonly path: string;
   readonly waitMs: number;
+  /** When `waitMs` began, by the monotonic clock, if that was earlier. */
+  readonly sinceMs?: number;
   readonly signal: AbortSignal;
   readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
   /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
@@ -16,7 +21,9 @@ export interface LeaseRequest {
   /**
    * Called when the lock servers are asked for the first time. Other questions sent at that moment cost no extra wait.
    */
-  readonly onAsking?: () => void;
+  readonly onAsking?: (() => void) | undefined;
+  /** Called each time that the lock servers name an entry in the way. What it throws ends the wait. */
+  readonly onBlocked?: (blocker: LockRow) => void;
 }
 
 /** A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons. */

@@ -1,4 +1,4 @@
-import { type FilePath, isBelow, isWithin } from "../../model/path.js";
+import { type FilePath, isBelow, isWithin, treesAbove } from "../../model/path.js";
 
 /** `subtree` covers a path and everything below it; "" is the root. */
 export type Scope = "path" | "subtree";
@@ -35,11 +35,16 @@ export function covers(outer: Target, inner: Target): boolean {
 
 /** Sorts the targets of a request by path, without those that another one covers. */
 export function normalised(targets: readonly Target[]): Target[] {
-  const kept = targets.filter(
-    (target, at) =>
-      !targets.some(
-        (other, otherAt) => otherAt !== at && covers(other, target) && !(covers(target, other) && otherAt > at),
-      ),
-  );
+  if (targets.length < 2) return [...targets];
+  const byPath = new Map<string, Target[]>();
+  for (const target of targets) {
+    const others = byPath.get(target.path) ?? [];
+    if (!others.some((other) => covers(other, target)))
+      byPath.set(target.path, [...others.filter((other) => !covers(target, other)), target]);
+  }
+  const isCovered = (target: Target): boolean =>
+    treesAbove(target.path).some((tree) => byPath.get(tree)?.some((other) => covers(other, target)));
+  const hasTrees = targets.some(({ scope }) => scope === "subtree");
+  const kept = [...byPath.values()].flat().filter((target) => !hasTrees || !isCovered(target));
   return kept.sort((left, right) => (left.path < right.path ? -1 : left.path > right.path ? 1 : 0));
 }

@@ -9,6 +9,9 @@ export interface TreeLeaseRequest {
   readonly priority: number;
   readonly traceId: string;
   readonly signal: AbortSignal;
+  /** More trees, which the caller only reads. */
+  readonly read?: readonly (FilePath | "")[];
+  readonly isJob?: true;
   /** The client's lock under which the trees are changed. It does not block the lease, and must last. */
   readonly lock?: Pick<LockEntry, "id" | "owner"> | undefined;
 }
@@ -26,12 +29,13 @@ export const leaseTrees = (
 export async function leaseTargets(
   leases: Leases,
   targets: readonly Target[],
-  { waitMs, priority, traceId, signal, lock }: TreeLeaseRequest,
+  { waitMs, priority, traceId, signal, lock, read, isJob }: TreeLeaseRequest,
 ): Promise<TreeLease> {
   const { party = "", name = "" } = lock?.owner ?? {};
-  const owner = { party, name, operation: "", traceId, spanId: "", isClientLock: false, priority };
+  const owner = { party, name, operation: "", traceId, spanId: "", isClientLock: false, isJob, priority };
   const hold = await leases.acquire({
     targets,
+    read: read?.map(subtreeTarget),
     path: targets[0]?.path || "/",
     waitMs,
     signal,

@@ -12,10 +12,14 @@ function holderOf(owner: Owner | undefined): string | undefined {
   return `operation ${operation} of replica ${incarnation}`;
 }
 
-/** The error for a request that has waited for `waitMs`. */
-export function timeoutOf({ unavailable, waitedFor }: Waiter, path: string, waitedMs: number): Error {
-  if (unavailable) return new LockUnavailableError({ path }, unavailable);
-  return new LockTimeoutError({ path, waitedMs, holder: holderOf(waitedFor) });
+/** The error for a request that has waited for `waitMs`. `first` is the first in this replica's queue for the path. */
+export function timeoutOf(waiter: Waiter, first: Waiter | undefined, path: string, waitedMs: number): Error {
+  if (waiter.unavailable) return new LockUnavailableError({ path }, waiter.unavailable);
+  const error = new LockTimeoutError({ path, waitedMs, holder: holderOf(waiter.blocker?.entry.owner) });
+  const blocker = waiter.blocker ?? first?.blocker;
+  const { isClientLock, isJob } = blocker?.entry.owner ?? {};
+  error.isHeldByCall = blocker?.state !== "waiting" && !isClientLock && !isJob;
+  return error;
 }
 
 /** Why a request gave up, as watchers of locks are told. The victim of a deadlock cycle names the parties in it. */

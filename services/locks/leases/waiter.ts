@@ -1,7 +1,7 @@
 import { waitFor } from "../../model/waiting.js";
-import type { LockEntry, Owner } from "./entry.js";
+import type { LockEntry } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
-import type { LockServer } from "./server.js";
+import type { LockRow, LockServer } from "./server.js";
 
 /** How long to wait for the other servers after the first one said that the request may be first. */
 const OTHERS_MS = 3;
@@ -35,7 +35,7 @@ export class Waiter {
   /** Why no majority could vote when the servers were last asked. */
   unavailable: unknown;
   /** The holder or waiter in the way, as far as this replica saw it. */
-  waitedFor: Owner | undefined;
+  blocker: LockRow | undefined;
   /** See `Waiting.mayDeadlock`. */
   mayDeadlock = false;
   /**
@@ -45,7 +45,6 @@ export class Waiter {
   leastWaitMs = 0;
   /** Whether it had to wait at all. */
   hasSlept = false;
-  readonly sinceMs = performance.now();
 
   constructor(
     readonly entry: LockEntry,
@@ -56,6 +55,7 @@ export class Waiter {
      * Whether its request holds other paths already. Then it must not wait for another replica: that could deadlock.
      */
     readonly isLentOnly: boolean,
+    readonly sinceMs = performance.now(),
   ) {}
 
   /** Wakes it, because it may be its turn within this replica. */

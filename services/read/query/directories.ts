@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { LimitExceededError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
+import { sortedByInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
 import type { Stat, Volume } from "../../volume/volume.js";
@@ -69,7 +70,7 @@ export class Directories {
     const found = await this.volume.listLive(directory);
     if (found.length > this.entriesMax)
       throw new LimitExceededError({ field: "path", limit: `${this.entriesMax} entries in one directory` });
-    const entries = byBytes(found);
+    const entries = await sortedByInSlices(found, keyOf);
     if (entries.length < LARGE_ENTRIES) this.large.delete(directory);
     else {
       const isQuiet = before && quietFromMs(before) < startMs;
@@ -92,11 +93,5 @@ const isSame = (one: Stat | undefined, other: Stat | undefined): boolean =>
   one !== undefined && one.inode === other?.inode && one.device === other.device && one.ctimeNs === other.ctimeNs;
 
 /** Sorts as page tokens are compared. JavaScript sorts by UTF-16, which differs beyond U+FFFF, so a key has a character for each byte. */
-function byBytes(entries: readonly LiveEntry[]): LiveEntry[] {
-  const keyOf = (entry: LiveEntry): string =>
-    /^[ -~]*$/.test(entry.name) ? entry.name : Buffer.from(bytesOf(entry)).toString("latin1");
-  return entries
-    .map((entry) => ({ entry, key: keyOf(entry) }))
-    .sort((left, right) => (left.key < right.key ? -1 : 1))
-    .map(({ entry }) => entry);
-}
+const keyOf = (entry: LiveEntry): string =>
+  /^[ -~]*$/.test(entry.name) ? entry.name : Buffer.from(bytesOf(entry)).toString("latin1");

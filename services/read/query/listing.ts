@@ -1,5 +1,6 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { problemOfName } from "../../model/entry-name.js";
+import { yieldIfDue } from "../../model/event-loop.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/path.js";
 import { isDenied } from "../../volume/denied.js";
@@ -111,7 +112,9 @@ export class Listing {
       const found = inDirectory(directory, entry);
       if (!isListed) run.push(found);
       const isEntered = recursive && entry.type === "directory" && !isLeftOut(found);
-      if (isEntered || run.length === RUN_ENTRIES) yield run.splice(0);
+      if (!isEntered && run.length < RUN_ENTRIES) continue;
+      yield run.splice(0);
+      await yieldIfDue();
       if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false, id);
     }
     yield run;

@@ -1,5 +1,13 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
+import {
+  byText,
+  forEachInSlices,
+  mapInSlices,
+  setInSlices,
+  sortedByInSlices,
+  sortedInSlices,
+} from "../../model/event-loop.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import type { PastParts } from "../../past/dependencies.js";
 import type { SourceRevision } from "../../past/held.js";
@@ -50,13 +58,13 @@ export class ExportPlan {
   /** Returns the entries, each directory right before its content. */
   async select(): Promise<Planned[]> {
     const { path: tree, include } = this.request;
-    const planned = new Map(
-      withoutCovered(await this.sources()).map(({ target, source }) => [target, this.plan(source)]),
+    const planned = new Map<FilePath, Planned>();
+    await forEachInSlices(await withoutCovered(await this.sources()), ({ target, source }) =>
+      planned.set(target, this.plan(source)),
     );
-    const parents = new Set<FilePath>();
-    for (const path of planned.keys())
-      for (const parent of ancestorsOf(path))
-        if (parent.length >= tree.length && !planned.has(parent)) parents.add(parent);
+    const parents = await setInSlices(planned.keys(), (path) =>
+      ancestorsOf(path).filter((parent) => parent.length >= tree.length && !planned.has(parent)),
+    );
     await eachOf(parents, PARALLEL, async (path) => {
       this.signal.throwIfAborted();
       const source = await this.past.parentAt(path);
@@ -64,8 +72,8 @@ export class ExportPlan {
     });
     if (planned.size === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
       throw new PathNotFoundError({ path: tree || "." });
-    const keys = [...planned.keys()].map((path) => path.replaceAll("/", "\0")).sort();
-    return keys.map((key) => planned.get(key.replaceAll("\0", "/") as FilePath) as Planned);
+    const keys = await sortedInSlices(await mapInSlices(planned.keys(), (path) => path.replaceAll("/", "\0")), byText);
+    return await mapInSlices(keys, (key) => planned.get(key.replaceAll("\0", "/") as FilePath) as Planned);
   }
 
   private async sources(): Promise<{ target: FilePath; source: SourceRevision }[]> {
@@ -82,7 +90,7 @@ export class ExportPlan {
         throw new LimitExceededError({ field: "path", limit: `${ENTRIES_MAX} files and directories in one archive` });
       this.request.onSize?.(sources.length + missing.length);
     }
-    for (const each of missing.sort((one, other) => (one.path < other.path ? -1 : 1))) this.leaveOut(each);
+    await forEachInSlices(await sortedByInSlices(missing, ({ path }) => path), (each) => this.leaveOut(each));
     return sources;
   }
 

@@ -1,3 +1,5 @@
+import { yieldIfDue } from "../../model/event-loop.js";
+
 /**
  * Extended headers of the pax format (POSIX.1-2001): records of the form "LENGTH KEY=VALUE\n". The tar libraries read
  * values as UTF-8 and times as milliseconds, which would change extended attributes and modification times.
@@ -29,7 +31,7 @@ export function encodeRecord(key: string, value: Uint8Array | string): Buffer {
 }
 
 /** Undefined when the bytes are not records. */
-export function decodeRecords(bytes: Buffer): PaxRecords | undefined {
+export async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
   const records: PaxRecords = new Map();
   const regions: string[] = [];
   // Some programs fill the header with zeros.
@@ -43,6 +45,7 @@ export function decodeRecords(bytes: Buffer): PaxRecords | undefined {
     // Version 0.0 of the sparse format repeats these two, which later versions join to one.
     if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes") regions.push(String(records.get(key)));
     at = end;
+    await yieldIfDue();
   }
   if (regions.length > 0) records.set(SPARSE_MAP, Buffer.from(regions.join()));
   return records;

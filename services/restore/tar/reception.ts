@@ -1,4 +1,5 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
+import { inSlices } from "../../model/event-loop.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
 import { ancestorsOf, type FilePath, problemOfPath } from "../../model/path.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
@@ -59,7 +60,7 @@ export class Reception {
       const problem = await this.take(entry, signal);
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
     }
-    for (const path of taken.keys())
+    for await (const path of inSlices(taken.keys()))
       for (const parent of ancestorsOf(path))
         if (hasContent(taken.get(parent)?.type))
           throw new ArchiveInvalidError(

@@ -1,5 +1,7 @@
 /** Files with holes, in GNU tar's four formats: its own header type `S`, and the pax versions 0.0, 0.1 and 1.0. */
+
 import type { ByteReader } from "../../model/byte-reader.js";
+import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "./pax.js";
 
 /** A replica keeps the map of one file in memory. */
@@ -36,7 +38,8 @@ export async function readSparseMap(
   const listed = text(SPARSE_MAP);
   let map: SparseMap | undefined;
   if (header) map = await mapInHeaders(reader, header);
-  else if (listed !== undefined) map = { sizeBytes, numbers: listed.split(",").map(decimal), mapBytes: 0 };
+  else if (listed !== undefined)
+    map = { sizeBytes, numbers: await mapInSlices(listed.split(","), decimal), mapBytes: 0 };
   else if (text("GNU.sparse.major") === "1") map = await mapInContent(reader, sizeBytes, storedBytes);
   return map && fits(map, storedBytes - map.mapBytes) ? map : undefined;
 }
@@ -51,6 +54,7 @@ export async function* withHoles(
     const [offset = sizeBytes, regionBytes = 0] = [numbers[at], numbers[at + 1]];
     for (; end < offset; end += ZEROS.length) yield ZEROS.subarray(0, offset - end);
     yield* data(regionBytes);
+    await yieldIfDue();
     end = offset + regionBytes;
   }
 }
@@ -82,6 +86,7 @@ async function mapInContent(reader: ByteReader, sizeBytes: number, storedBytes: 
     const block = mapBytes < storedBytes ? await reader.read(BLOCK_BYTES) : undefined;
     if (block?.length !== BLOCK_BYTES || rest.length > BLOCK_BYTES) return undefined;
     mapBytes += BLOCK_BYTES;
+    await yieldIfDue();
     const lines = (rest + block.toString("latin1")).split("\n");
     rest = lines.pop() ?? "";
     numbers.push(...lines.map(decimal));

@@ -1,6 +1,7 @@
 import type { Header } from "tar";
 import { ByteReader } from "../../model/byte-reader.js";
 import { shownName } from "../../model/entry-name.js";
+import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
 import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";
@@ -79,7 +80,9 @@ export async function* readTar(
       const extended = typeKey === "g" ? global : own;
       extended.sizeBytes += size;
       if (extended.sizeBytes > EXTENDED_BYTES_MAX) throw damaged(reader, "extended headers have over 1 MiB");
-      for (const [key, value] of await readRecords(reader, typeKey, size)) extended.records.set(key, value);
+      await forEachInSlices(await readRecords(reader, typeKey, size), ([key, value]) =>
+        extended.records.set(key, value),
+      );
       continue;
     }
     // Of the global records, only these mean something for a file.
@@ -159,6 +162,7 @@ async function skipTo(reader: ByteReader, end: number): Promise<void> {
 }
 
 async function nextHeader(reader: ByteReader): Promise<Header | "end mark" | "open end"> {
+  await yieldIfDue();
   const isFirst = reader.position === 0;
   const block = await reader.read(BLOCK_BYTES);
   const header = headerOf(block);
@@ -175,7 +179,7 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
   if (padded.length < sizeBytes) throw cutOff(reader);
   const bytes = padded.subarray(0, sizeBytes);
   const key = LONG_NAMES[typeKey];
-  const records = key ? new Map([[key, upToZero(bytes)]]) : decodeRecords(bytes);
+  const records = key ? new Map([[key, upToZero(bytes)]]) : await decodeRecords(bytes);
   if (!records) throw damaged(reader, "an extended header is not valid");
   return records;
 }

@@ -49,7 +49,9 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   protected async attempt() {
     const { recorder, job, dependencies } = this;
     this.stop.throwIfAborted();
-    using lease = await jobLease(dependencies, job, treesOf(job.request), this.stop);
+    const changed = treesOf(job.request);
+    const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
+    using lease = await jobLease(dependencies, job, changed, this.stop, read);
     if (recorder.progress.counting) await this.count();
     const { volume, limits } = dependencies;
     for await (const batch of Batch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {

@@ -1,4 +1,5 @@
 import { eachOf } from "../../model/each.js";
+import { byText, setInSlices, sortedInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { bytesOf } from "../live-entries.js";
 import { threadVolumes } from "../thread.js";
@@ -34,7 +35,8 @@ export class CallScanner implements Scanner {
     const { volume } = this;
     try {
       const entries = await volume.listLive(directory as FilePath);
-      const names = [...new Set(entries.map((entry) => Buffer.from(bytesOf(entry)).toString("latin1")))].sort();
+      const keys = await setInSlices(entries, (entry) => [Buffer.from(bytesOf(entry)).toString("latin1")]);
+      const names = await sortedInSlices([...keys], byText);
       const stats = await this.stats(directory, names.slice(0, STATS_MAX));
       return { is: "directory", names: joinNames(names), stats };
     } catch (error) {

@@ -79,7 +79,7 @@ export class Lock {
     };
     const { signal } = operation;
     const under: LeaseId | "" = underLock ?? operation.under ?? "";
-    const asked = { targets: targetsOf(operation), path, waitMs, signal, under, owner };
+    const asked = { ...targetsOf(operation), path, waitMs, signal, under, owner };
     const request = { ...asked, isShortLived: isShortLived(operation), onAsking };
     try {
       return await this.leases.acquire(request);
@@ -125,9 +125,8 @@ const borrowed = ({ lost, assertHeld }: Lease): OperationLease => ({
 });
 
 /** What to lock: all paths, also those that are only checked, and the whole tree of a removed directory. */
-function targetsOf({ intents, checks }: Operation): Target[] {
-  return [
-    ...intents.map(({ path, kind }) => (kind === "REMOVE_DIRECTORY" ? subtreeTarget(path) : pathTarget(path))),
-    ...checks.map(({ path }) => pathTarget(path)),
-  ];
+function targetsOf({ intents, checks }: Operation): { targets: Target[]; read?: Target[] } {
+  const targets = intents.map(({ path, kind }) => (kind === "REMOVE_DIRECTORY" ? subtreeTarget : pathTarget)(path));
+  const read = checks.map(({ path }) => pathTarget(path));
+  return targets.length > 0 ? { targets, read } : { targets: read };
 }

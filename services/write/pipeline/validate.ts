@@ -1,5 +1,6 @@
 import { ArgumentInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
+import { forEachInSlices } from "../../model/event-loop.js";
 import { type Intent, isGuarded, type Operation } from "../../model/operation-request.js";
 import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
@@ -21,7 +22,7 @@ export class Validate {
 
   async run(operation: Operation): Promise<Plan> {
     operation.signal.throwIfAborted();
-    checkDistinct(operation);
+    if (operation.intents.length + operation.checks.length > 1) await checkDistinct(operation);
     await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation));
     const { contents } = this;
     if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
@@ -83,8 +84,7 @@ export function checkType(intent: Intent, { type }: Pick<Stat, "type">): void {
 }
 
 /** Throws INVALID_ARGUMENT when an operation names a path twice, or changes both a file and a path below it. */
-function checkDistinct({ intents, checks }: Operation): void {
-  if (intents.length + checks.length === 1) return;
+async function checkDistinct({ intents, checks }: Operation): Promise<void> {
   const files = new Set<string>();
   const seen = new Set<string>();
   for (const { path } of [...intents, ...checks]) {
@@ -92,7 +92,8 @@ function checkDistinct({ intents, checks }: Operation): void {
     seen.add(path);
   }
   for (const { path, kind } of intents) if (!kind.endsWith("_DIRECTORY")) files.add(path);
-  for (const { path } of intents)
+  await forEachInSlices(intents, ({ path }) => {
     if (ancestorsOf(path).some((above) => files.has(above)))
       throw new ArgumentInvalidError({ field: "path", problem: `${path} lies below another path of the operation` });
+  });
 }
