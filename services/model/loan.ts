@@ -1,6 +1,7 @@
 /** Contents that borrow bytes from an earlier revision, and the arithmetic of their ranges. */
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
+import { firstIndex } from "./search.js";
 
 /** Names a revision for good. `operation` made it, or found it as a change from outside. */
 export interface RevisionId {
@@ -81,11 +82,6 @@ export function inPlace<Source>(runs: readonly Run<unknown>[], source: Source): 
 }
 
 function lastNotAbove(sorted: readonly number[], value: number): number {
-  let low = 0;
-  for (let high = sorted.length - 1; low < high; ) {
-    const middle = (low + high + 1) >> 1;
-    if (sorted[middle]! <= value) low = middle;
-    else high = middle - 1;
-  }
-  return low;
+  const above = firstIndex(sorted.length, (at) => sorted[at]! > value);
+  return Math.max(0, above - 1);
 }

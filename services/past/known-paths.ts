@@ -1,5 +1,6 @@
 import { keyOf } from "../history/heads/entry.js";
 import type { FilePath } from "../model/path.js";
+import { firstIndex } from "../model/search.js";
 import type { ManagedPaths } from "./managed-paths.js";
 
 const PATHS_MIN = 32;
@@ -70,13 +71,7 @@ export class KnownPaths {
     const covers = ({ after, keys, isLast }: Window) => after <= key && (isLast || key < keys.at(-1)!);
     const { keys, paths } = this.windows.find(covers) ?? (await this.read(position));
     this.hits += 1;
-    let low = 0;
-    for (let high = keys.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (keys[middle]! <= key) low = middle + 1;
-      else high = middle;
-    }
-    return paths[low];
+    return paths[firstIndex(keys.length, (at) => keys[at]! > key)];
   }
 
   private async read(position: string): Promise<Window> {

@@ -3,6 +3,7 @@ import { byText, forEachInSlices, sortedInSlices } from "../model/event-loop.js"
 import type { TreeIntent } from "../model/large-change.js";
 import type { Check } from "../model/operation-request.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
+import { firstIndex } from "../model/search.js";
 
 /** Whether the path holds something after this change. */
 export const makesEntry = ({ source, kind }: TreeIntent): boolean => source !== undefined || kind === "MAKE_DIRECTORY";
@@ -33,13 +34,8 @@ export class Intents {
 
   at(path: FilePath): TreeIntent | undefined {
     const { all } = this;
-    let low = 0;
-    for (let high = all.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (all[middle]!.path < path) low = middle + 1;
-      else high = middle;
-    }
-    return all[low]?.path === path ? all[low] : undefined;
+    const found = all[firstIndex(all.length, (at) => all[at]!.path >= path)];
+    return found?.path === path ? found : undefined;
   }
 
   /** Every path that must not change until the commit. Some may come twice. */

@@ -5,6 +5,8 @@
  *     2  u16  number of value bytes
  *     4       key, then value
  */
+
+import { firstIndex } from "../../model/search.js";
 import type { Row } from "./entry.js";
 
 const HEADER_BYTES = 4;
@@ -46,13 +48,7 @@ export class Page {
 
   /** The index of the first row whose key is not below `key`; `length` if there is none. */
   search(key: string): number {
-    let low = 0;
-    for (let high = this.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (this.keyAt(middle) < key) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.length, (at) => this.keyAt(at) >= key);
   }
 
   private keyAt(index: number): string {

@@ -7,6 +7,8 @@
  *
  * In memory a key is a string with one character for each byte, which sorts as the bytes do.
  */
+
+import { firstIndex } from "../../model/search.js";
 import { asBuffer } from "./bytes.js";
 import type { Throttle } from "./throttle.js";
 
@@ -41,13 +43,7 @@ export function* entriesIn(raw: Buffer, fromKey = ""): Generator<TableEntry> {
 /** Where the first entry begins whose key is not below `key`; the end of the block if there is none. */
 function search(raw: Buffer, key: string): number {
   const known = starts.get(raw) ?? startsIn(raw);
-  let low = 0;
-  for (let high = known.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (keyAt(raw, known[middle]!) < key) low = middle + 1;
-    else high = middle;
-  }
-  return known[low] ?? raw.length;
+  return known[firstIndex(known.length, (at) => keyAt(raw, known[at]!) >= key)] ?? raw.length;
 }
 
 function startsIn(raw: Buffer): number[] {
@@ -59,15 +55,10 @@ function startsIn(raw: Buffer): number[] {
 
 /** Those of the sorted `blocks` that may have keys of `wanted`. */
 export function blocksWith<Block extends KeyRange>(blocks: readonly Block[], wanted: KeyRange): Block[] {
-  let low = 0;
-  for (let high = blocks.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if (blocks[middle]!.lastKey < wanted.firstKey) low = middle + 1;
-    else high = middle;
-  }
-  let end = low;
+  const first = firstIndex(blocks.length, (at) => blocks[at]!.lastKey >= wanted.firstKey);
+  let end = first;
   while (end < blocks.length && blocks[end]!.firstKey <= wanted.lastKey) end += 1;
-  return blocks.slice(low, end);
+  return blocks.slice(first, end);
 }
 
 /** Collects entries in any order. */

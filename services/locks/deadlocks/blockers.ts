@@ -1,4 +1,5 @@
 import { treesAbove } from "../../model/path.js";
+import { firstIndex } from "../../model/search.js";
 import { areCompatible, type LockEntry } from "../leases/entry.js";
 import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
@@ -74,13 +75,7 @@ export class Blockers {
 
   /** The index of the first path that does not sort before `from`. */
   private first(from: string): number {
-    let [low, high] = [0, this.paths.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.paths[middle] as string) < from) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstIndex(this.paths.length, (at) => this.paths[at]! >= from);
   }
 }
 
@@ -91,13 +86,8 @@ export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
   id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);
 
 function* ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Target, which: "nearest" | "all") {
-  let [low, high] = [0, waiters.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (goesBefore((waiters[middle] as QueuedTarget).entry, entry)) low = middle + 1;
-    else high = middle;
-  }
-  for (let at = low - 1; at >= 0; at--) {
+  const place = firstIndex(waiters.length, (at) => !goesBefore(waiters[at]!.entry, entry));
+  for (let at = place - 1; at >= 0; at--) {
     const { entry: other, target: theirs } = waiters[at] as QueuedTarget;
     if (!conflict(theirs, target)) continue;
     yield { entry: other, isHeld: false, target };

@@ -4,6 +4,7 @@ import { Cache } from "../../memory/cache.js";
 import { entriesAtMost } from "../../model/cache-limit.js";
 import { sortedByInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
+import { firstIndex } from "../../model/search.js";
 import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
 import type { Stat, Volume } from "../../volume/volume.js";
 
@@ -49,13 +50,8 @@ export class Directories {
     const since = (listing ? this.listings.get(listing) : undefined) ?? this.reads;
     if (listing) this.listings.set(listing, since);
     const entries = await this.sorted(directory, since);
-    let [low, high] = [0, entries.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if (Buffer.compare(bytesOf(entries[middle] as LiveEntry), from) < 0) low = middle + 1;
-      else high = middle;
-    }
-    return startingAt(entries, low);
+    const first = firstIndex(entries.length, (at) => Buffer.compare(bytesOf(entries[at]!), from) >= 0);
+    return startingAt(entries, first);
   }
 
   private async sorted(directory: FilePath | "", since: number): Promise<readonly LiveEntry[]> {

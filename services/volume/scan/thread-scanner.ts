@@ -1,4 +1,4 @@
-import { Tinypool } from "tinypool";
+import { Threads } from "../../model/threads.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../survey.js";
 import type { Stat } from "../volume.js";
@@ -8,39 +8,19 @@ import type { ScanJob } from "./worker.js";
 
 /** One reads files while the other lists directories, or waits for the disk. */
 const THREADS_MAX = 2;
-/** An idle thread ends after this time, and its memory is free again. */
-const IDLE_MS = 30_000;
 /** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
 const JOBS_AHEAD_MAX = 16;
 
-let pool: Tinypool | undefined;
+const threads = new Threads({
+  filename: new URL("./worker.js", import.meta.url).href,
+  maxThreads: THREADS_MAX,
+  concurrentTasksPerWorker: JOBS_AHEAD_MAX,
+  // Node has not opened the descriptors that it closes.
+  trackUnmanagedFds: false,
+  resourceLimits: { maxYoungGenerationSizeMb: 8 },
+});
 
-function openPool(): Tinypool {
-  const opened = new Tinypool({
-    filename: new URL("./worker.js", import.meta.url).href,
-    minThreads: 0,
-    maxThreads: THREADS_MAX,
-    concurrentTasksPerWorker: JOBS_AHEAD_MAX,
-    idleTimeout: IDLE_MS,
-    // No options of the process: they would load telemetry, which has nothing to measure here.
-    execArgv: [],
-    // A thread that waits in Atomics.wait collects no garbage.
-    useAtomics: false,
-    // Node has not opened the descriptors that it closes.
-    trackUnmanagedFds: false,
-    resourceLimits: { maxYoungGenerationSizeMb: 8 },
-  });
-  // When a thread cannot start, the pool would keep its jobs waiting. This fails them; the next job gets a new pool.
-  return opened.on("error", () => {
-    if (pool === opened) pool = undefined;
-    opened.destroy().catch(() => undefined);
-  });
-}
-
-function run<T>(job: ScanJob): Promise<T> {
-  pool ??= openPool();
-  return pool.run(job);
-}
+const run = <T>(job: ScanJob): Promise<T> => threads.run(job);
 
 function unpacked(stats: Uint8Array): (Stat | undefined)[] {
   const view = new DataView(stats.buffer, stats.byteOffset, stats.length);

@@ -1,0 +1,33 @@
+import { type Options, Tinypool } from "tinypool";
+
+/** An idle thread ends after this time, and its memory is free again. */
+const IDLE_MS = 30_000;
+
+/** Runs jobs on threads that start when they are needed. */
+export class Threads {
+  private pool: Tinypool | undefined;
+
+  constructor(private readonly options: Options) {}
+
+  run<Result>(job: unknown, transferList?: ArrayBuffer[]): Promise<Result> {
+    this.pool ??= this.open();
+    return this.pool.run(job, { transferList });
+  }
+
+  private open(): Tinypool {
+    const opened = new Tinypool({
+      minThreads: 0,
+      idleTimeout: IDLE_MS,
+      // No options of the process: they would load telemetry, which has nothing to measure here.
+      execArgv: [],
+      // A thread that waits in Atomics.wait collects no garbage.
+      useAtomics: false,
+      ...this.options,
+    });
+    // When a thread cannot start, the pool would keep its jobs waiting. This fails them; the next job gets a new pool.
+    return opened.on("error", () => {
+      if (this.pool === opened) this.pool = undefined;
+      opened.destroy().catch(() => undefined);
+    });
+  }
+}
