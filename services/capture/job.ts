@@ -3,8 +3,8 @@
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
 import type { FilePath } from "../model/path.js";
+import type { CaptureRoom } from "./engine/room.js";
 import type { Problem } from "./problems.js";
-import type { CaptureRoom } from "./room.js";
 
 export interface CaptureRequest extends jobs.JobRequest {
   readonly path: FilePath | "";

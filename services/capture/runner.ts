@@ -4,9 +4,9 @@ import { storedError } from "../jobs/stored-error.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { PATH_BYTES } from "./engine/batch.js";
 import type { CaptureProgress, Found } from "./engine/outcome.js";
+import { roomFor } from "./engine/room.js";
 import type { CaptureEntry, CaptureRequest, CaptureView, NO_COUNTS } from "./job.js";
 import { Problems, problemOf } from "./problems.js";
-import { roomFor } from "./room.js";
 
 /** How long a capture waits for a volume or an index that is unavailable, before it fails. */
 const PATIENCE_MS = 30_000;

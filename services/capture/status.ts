@@ -1,8 +1,8 @@
 import type { FilePath } from "../model/path.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
+import { type CaptureRoom, roomFor } from "./engine/room.js";
 import { Fold, type StatusEntry } from "./fold.js";
 import { type Problem, problemOf } from "./problems.js";
-import { type CaptureRoom, roomFor } from "./room.js";
 
 const PROGRESS_MS = 1_000;
 

@@ -170,13 +170,7 @@ export class History {
   }
 
   /** Makes the head tables anew from the packs (writers/build.ts). */
-  buildHeads({
-    acceptsLoss = false,
-    signal,
-  }: {
-    acceptsLoss?: boolean;
-    signal?: AbortSignal | undefined;
-  } = {}): Promise<void> {
+  buildHeads({ acceptsLoss = false, signal }: { acceptsLoss?: boolean; signal?: AbortSignal } = {}): Promise<void> {
     return this.maintain("repair of the store", signal, (run) => run.buildHeads(acceptsLoss));
   }
 

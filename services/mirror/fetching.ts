@@ -49,7 +49,7 @@ export class Fetching {
     const { volume } = this.packs;
     try {
       // If this replica dies here, the end of its incarnation removes the draft.
-      await orFromReserve(() => this.reader.fetch(file, volume, `fenced/${operation}.fetched`, signal));
+      await orFromReserve(() => this.reader.fetch(file, volume, `fenced/${operation}.fetched`, { signal }));
     } catch (error) {
       if (!isUnusable(error)) throw error;
       return false;

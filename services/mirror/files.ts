@@ -2,9 +2,10 @@
 import { createHash } from "node:crypto";
 import type { ListedPack } from "../history/manifest/manifest.js";
 import type { PackKey } from "../history/packs/keys.js";
+import { heldIn } from "../history/packs/packed-change.js";
 import type { Packs } from "../history/packs/packs.js";
 import { objectOf } from "../history/writers/loose.js";
-import { bytesOf, GONE, heldIn, isUnreadable } from "../integrity/verify/scope.js";
+import { bytesOf, GONE, isUnreadable } from "../integrity/verify/scope.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import { MirrorDamagedError } from "./blocks.js";
 import { checkedPack } from "./checked-pack.js";

@@ -42,6 +42,11 @@ export interface StateChoice {
   readonly signal?: AbortSignal | undefined;
 }
 
+interface FetchOptions {
+  readonly signal?: AbortSignal;
+  readonly onBytes?: (sizeBytes: number) => void;
+}
+
 /** Reads a mirror, and trusts no byte before its digest. Each method may throw MirrorStoreError. */
 export class MirrorReader {
   constructor(
@@ -98,13 +103,14 @@ export class MirrorReader {
   }
 
   /** Writes `file` to the name `draft`, checks and flushes it, and renames it to its place. The caller syncs that directory. */
-  async fetch(file: MirrorFile, volume: Volume, draft: string, signal?: AbortSignal): Promise<void> {
+  async fetch(file: MirrorFile, volume: Volume, draft: string, { signal, onBytes }: FetchOptions = {}): Promise<void> {
     const name = volume.control(draft);
     try {
       {
         await using handle = await volume.create(name);
         let [position, synced] = [0, 0];
         for await (const chunk of this.read(file, signal)) {
+          onBytes?.(chunk.length);
           await handle.write(chunk, position);
           position += chunk.length;
           if (position - synced < UNSYNCED_BYTES_MAX) continue;

@@ -94,19 +94,16 @@ export class Shipper {
   /** Sends a file of the volume, after a check of each byte. Throws what `isBroken` tells. */
   async send(file: MirrorFile, signal: AbortSignal, onSent: (sizeBytes: number) => void = () => undefined) {
     const { volume, store, sealer } = this.dependencies;
-    const own = readOwn(volume, sealer.keys, file);
-    const counted = async function* (this: Shipper): AsyncGenerator<Uint8Array> {
-      for await (const chunk of own) {
-        yield chunk;
-        this.sentBytes += chunk.length;
-        onSent(chunk.length);
-      }
-    };
-    await store.put(
-      file.key,
-      file.isObject ? sealed(sealer, file.key, counted.call(this)) : counted.call(this),
-      signal,
-    );
+    const own = this.counted(readOwn(volume, sealer.keys, file), onSent);
+    await store.put(file.key, file.isObject ? sealed(sealer, file.key, own) : own, signal);
+  }
+
+  private async *counted(chunks: AsyncIterable<Uint8Array>, onSent: (sizeBytes: number) => void) {
+    for await (const chunk of chunks) {
+      yield chunk;
+      this.sentBytes += chunk.length;
+      onSent(chunk.length);
+    }
   }
 
   private isShipped(shipment: Shipment): boolean {
@@ -149,7 +146,7 @@ export class Shipper {
     // The transfer may have been long, or this replica frozen.
     if (!(await this.look(signal))) return false;
     if ((this.newest?.name.epoch ?? 0) > numberOf(shipment.manifestName)) return false;
-    // A power shipment must not take back a manifest that the mirror has.
+    // A power cut must not take back a manifest that the mirror has.
     await archive.manifests.durable();
     // Of two states of one manifest, the later has to sort last.
     const timeMs = Math.max(

@@ -5,7 +5,7 @@ import { entriesIn } from "../history/packs/table.js";
 import type { Archive } from "../history/store/archive.js";
 import { fromReceipt } from "../history/store/receipt.js";
 import { Cache } from "../memory/cache.js";
-import { yieldIfDue } from "../model/event-loop.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
@@ -24,10 +24,7 @@ export function newestFirst(left: Dated, right: Dated): number {
   if (left.timeMs !== right.timeMs) return right.timeMs - left.timeMs;
   if (!left.operation || !right.operation) return Number(!left.operation) - Number(!right.operation);
   const [one, other] = [partsOf(left.operation), partsOf(right.operation)];
-  return (
-    Number(one.incarnation < other.incarnation) - Number(one.incarnation > other.incarnation) ||
-    other.sequence - one.sequence
-  );
+  return byText(other.incarnation, one.incarnation) || other.sequence - one.sequence;
 }
 
 /** The first `count` operations behind a place, out of any number that are offered in any order. */

@@ -3,7 +3,7 @@ import { RevisionCorruptError } from "../errors/index.js";
 import type { Content } from "../model/content.js";
 import { linkContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
-import { ContentCorruptError } from "../storage/objects/store.js";
+import { ContentCorruptError, type Store } from "../storage/objects/store.js";
 import type { PastDependencies } from "./dependencies.js";
 import { OvertakenReadError } from "./errors.js";
 import { liveFile } from "./live-file.js";
@@ -31,13 +31,19 @@ export async function sideOf({ volume, revisions, store }: PastDependencies, ent
   const content = file.link
     ? linkContent(file.link, file.owner ?? { uid: 0, gid: 0 })
     : ((entry.revision ?? (await revisions.find(path, file.revision))).content as Content);
-  async function* read(): AsyncGenerator<Uint8Array> {
-    try {
-      yield* store.read(content, 0, content.sizeBytes);
-    } catch (error) {
-      if (!(error instanceof ContentCorruptError)) throw error;
-      throw new RevisionCorruptError({ path, revision: file.revision, where: error.where }, error);
-    }
+  return {
+    ...content,
+    sha256: async () => content.sha256,
+    read: () => readRevision(store, content, path, file.revision),
+  };
+}
+
+/** The bytes of a stored content. Damage is reported as that of the revision. */
+export async function* readRevision(store: Store, content: Content, path: FilePath, revision: number) {
+  try {
+    yield* store.read(content);
+  } catch (error) {
+    if (!(error instanceof ContentCorruptError)) throw error;
+    throw new RevisionCorruptError({ path, revision, where: error.where }, error);
   }
-  return { ...content, sha256: async () => content.sha256, read };
 }

@@ -105,7 +105,7 @@ export class TreeLog {
       return summary && { operation, timeMs, summaries: new Map([[changes[0]!.path, summary]]) };
     };
     const { tree, reader } = this;
-    const onDamage = () => this.noteDamage();
+    const onDamage = () => (this.hasMetDamage = true);
     const reached = await this.receipts.search({ tree, newest, itemOf, untilMs, signal: reader.signal, onDamage });
     const candidates = newest.sorted().filter((each) => !reached || newestFirst(each, reached) < 0);
     return { candidates, end: candidates.length === count ? undefined : (reached ?? ("log" as const)) };
@@ -161,13 +161,9 @@ export class TreeLog {
   }
 
   private passOver(error: unknown): undefined {
-    if (isDamage(error) || error instanceof RevisionLostError) this.noteDamage();
+    if (isDamage(error) || error instanceof RevisionLostError) this.hasMetDamage = true;
     else if (!(error instanceof BackupError)) throw error;
     return undefined;
-  }
-
-  private noteDamage(): void {
-    this.hasMetDamage = true;
   }
 }
 

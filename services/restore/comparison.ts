@@ -13,7 +13,7 @@ import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
-import type { Selected } from "./selected.js";
+import type { Selected } from "./selection.js";
 import { failed, left, type Step, stateOf, unowned } from "./step.js";
 
 const SINCE_START =
@@ -137,7 +137,7 @@ export class Comparison {
   /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */
   private async hasEntryAttributes({ at }: SourceRevision, live: FileInfo): Promise<boolean> {
     const path = live.path as FilePath;
-    const wanted = at === undefined ? undefined : await this.intents.attributesOfEntry(at);
+    const wanted = at === undefined ? undefined : await this.dependencies.archives?.attributes(this.job.request, at);
     const { content: now } = await this.intents.revision(path, live.revision, live.operation);
     if (!wanted || !now) return false;
     const { owner = now.owner, xattrs } = wanted;

@@ -77,11 +77,6 @@ export class Intents {
     };
   }
 
-  /** What the intent of an archive's entry sets beside content, mode and time. */
-  attributesOfEntry(at: number) {
-    return this.dependencies.archives?.attributes(this.job.request, at);
-  }
-
   /** Copies a file or link that has no revision, if it is still as the plan saw it. */
   private async copyOf(from: FilePath, stamp: string, path: FilePath): Promise<Intent> {
     const changed = () =>

@@ -12,7 +12,7 @@ import { statesBefore } from "./directory-states.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
-import type { Selected } from "./selected.js";
+import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
 import { withTransactions } from "./transactions.js";

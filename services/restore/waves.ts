@@ -1,7 +1,7 @@
 import { filterInSlices, forEachInSlices, setInSlices } from "../model/event-loop.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf } from "../model/path.js";
-import type { Selected } from "./selected.js";
+import type { Selected } from "./selection.js";
 import type { Step } from "./step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */

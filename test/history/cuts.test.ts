@@ -50,7 +50,7 @@ test("H12: journals that wait for each other are packed although a batch has roo
   for (const { checkpointer } of [one, other]) await checkpointer.run();
   const dependencies: HistoryDependencies = Reflect.get(one.history, "dependencies");
   const steps = Object.defineProperty(new Steps(dependencies), "packBytesMax", { value: 150 });
-  const compaction = await Compaction.begin(dependencies, new Throttle(0), Date.now(), steps);
+  const compaction = await Compaction.begin(dependencies, { steps, throttle: new Throttle(0), nowMs: Date.now() });
   for (let count = 0; !compaction.isDone; count++) {
     assert(count < 20, "the run does not end");
     await compaction.step((await one.history.manifests.current()).manifest);

@@ -1,9 +1,9 @@
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/capture_service_pb.js";
+import type { CaptureRoom } from "../../capture/engine/room.js";
 import { type CaptureRequest, type CaptureView, type JobProgress, NO_COUNTS } from "../../capture/job.js";
 import type { Problem } from "../../capture/problems.js";
-import type { CaptureRoom } from "../../capture/room.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
 import { errorOf } from "../../jobs/stored-error.js";

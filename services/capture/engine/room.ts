@@ -1,6 +1,7 @@
 /** The room that captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
 import type { Volume } from "../../volume/volume.js";
+import { PATH_BYTES } from "./batch.js";
 
 /** A capture leaves this share of the volume to writers, up to a limit. */
 const LEFT_SHARE = 1 / 16;
@@ -23,4 +24,17 @@ export async function assertRoom(volume: Volume, sizeBytes: number, path: string
   if (sizeBytes <= (await freeBytesOf(volume))) return;
   const mib = Math.ceil(sizeBytes / 1024 ** 2);
   throw noRoom(undefined, `The next ${mib} MiB, from ${path} on, would leave too little room for writers.`);
+}
+
+export interface CaptureRoom {
+  readonly neededBytes: number;
+  /** Without the share that a capture leaves to writers. */
+  readonly freeBytes: number;
+}
+
+/** The room for so many entries with so much content, if none of it compresses or repeats. */
+export async function roomFor(volume: Volume, entries: number, sizeBytes: number): Promise<CaptureRoom> {
+  // Neither JSON nor an int64 holds more, and a sparse file may claim it.
+  const bounded = (bytes: number): number => Math.min(bytes, Number.MAX_SAFE_INTEGER);
+  return { neededBytes: bounded(sizeBytes + entries * PATH_BYTES), freeBytes: bounded(await freeBytesOf(volume)) };
 }

@@ -14,7 +14,6 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { bytesToPack, NewLoans } from "../loans/new-loans.js";
 import type { Manifest, PackedJournal } from "../manifest/manifest.js";
 import { changeIn } from "../packs/packed-change.js";
-import type { Throttle } from "../packs/throttle.js";
 import { withCarried } from "../retention/carrying.js";
 import { assertStillExpired } from "../retention/retention.js";
 import { expiredUnpacked } from "../retention/unpacked.js";
@@ -28,7 +27,7 @@ import { withLostBases } from "./lost-ends.js";
 import { ReadAhead } from "./read-ahead.js";
 import { keepUnrecorded } from "./remains.js";
 import { liveCopyOf } from "./salvage.js";
-import type { Steps } from "./steps.js";
+import type { Run } from "./steps.js";
 import { type Known, Verdicts } from "./verdicts.js";
 
 type Recorded = Extract<Scanned, { type: "operation" }>;
@@ -48,27 +47,20 @@ interface Batch {
  */
 export class Compaction {
   private readonly cuts: Cuts;
+  private readonly verdicts: Verdicts;
   /** The journals that have waited for a base since the last batch that got on. */
   private readonly stalled = new Set<IncarnationId>();
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly targets: Set<Target>,
-    private readonly verdicts: Verdicts,
-    private readonly throttle: Throttle,
-    private readonly nowMs: number,
-    private readonly steps: Steps,
+    private readonly run: Run,
   ) {
     this.cuts = new Cuts(dependencies.journals);
+    this.verdicts = new Verdicts(dependencies, run.signal);
   }
 
-  static async begin(
-    dependencies: HistoryDependencies,
-    throttle: Throttle,
-    nowMs: number,
-    steps: Steps,
-    signal?: AbortSignal,
-  ) {
+  static async begin(dependencies: HistoryDependencies, run: Run) {
     const { volume, checkpoints, archive } = dependencies;
     const targets = new Set<Target>();
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
@@ -77,7 +69,7 @@ export class Compaction {
       const mark = archive.markOf(incarnation);
       // A snapshot waits for a manifest that ends at its instant. On a full volume it has to try again instead.
       const end = checkpoint?.instant;
-      const isAtInstant = end && end.id === archive.manifests.known.manifest.instant?.id && !steps.isTight;
+      const isAtInstant = end && end.id === archive.manifests.known.manifest.instant?.id && !run.steps.isTight;
       if (isAtInstant && end.sequence < checkpoint.at.sequence) {
         if (end.sequence > (mark?.at.sequence ?? 0))
           targets.add({ incarnation, sequence: end.sequence, at: checkpoint.at, isLast: false });
@@ -90,7 +82,7 @@ export class Compaction {
       if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0))
         targets.add({ incarnation, sequence, at: checkpoint?.at, isLast });
     }
-    return new Compaction(dependencies, targets, new Verdicts(dependencies, signal), throttle, nowMs, steps);
+    return new Compaction(dependencies, targets, run);
   }
 
   get isDone(): boolean {
@@ -104,13 +96,13 @@ export class Compaction {
     const read = [...this.targets];
     const share = memory.hasRoom("compaction") ? 1 : 1 / 4;
     using _drawn = memory.draw("compaction", share);
-    const portions = await new Intake(this.dependencies, this.throttle, this.steps, share).read(read, manifest);
+    const portions = await new Intake(this.dependencies, this.run, share).read(read, manifest);
     const all = portions.flatMap(({ frames }) => frames.flatMap((each) => ("record" in each ? each.record : [])));
     const known = new Map(all.map((record) => [record.operation, record]));
     await this.verdicts.prepare(known);
     for (const portion of portions) if (!(await this.take(portion, known, batch))) this.targets.delete(portion.target);
     const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
-    const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.throttle);
+    const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.run.throttle);
     if (allows(manifest, "closedCuts")) await this.close(batch, read, manifest, heads);
     const records = batch.committed.map(({ record }) => record);
     for (const incarnation of await withLostBases(this.dependencies, manifest, records, heads))
@@ -159,7 +151,7 @@ export class Compaction {
     const stop = (error: unknown) => stopAt(this.dependencies, incarnation, error);
     let { foreignAborts } = from;
     for (const scanned of frames) {
-      await this.throttle.spend(0);
+      await this.run.throttle.spend(0);
       if (scanned.type === "operation") {
         const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
         if (hasCommitted === undefined) {
@@ -184,19 +176,19 @@ export class Compaction {
 
   private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
     const { store, warn } = this.dependencies;
+    const { steps, throttle, nowMs } = this.run;
     const damaged: string[] = [];
     const generation = allows(manifest, "closedCuts") ? manifest.generation + 1 : 0;
     const changes = committed.flatMap(({ record }) =>
       record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
     );
     const paths = Map.groupBy(changes, (each) => changeIn(each).path);
-    const expiry = this.steps.isTight ? this.steps.expiry : undefined;
+    const expiry = steps.isTight ? steps.expiry : undefined;
     const records = committed.map(({ record }) => record);
-    const going =
-      expiry && expiredUnpacked(withCarried(manifest, records), paths, { tree: expiry.tree, nowMs: this.nowMs });
+    const going = expiry && expiredUnpacked(withCarried(manifest, records), paths, { tree: expiry.tree, nowMs });
     const keptBytes = changes.reduce((sum, each) => sum + (going?.has(each) ? 0 : bytesToPack(each.record)), 0);
-    if (committed.length > 1) this.steps.assertFits(keptBytes);
-    await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
+    if (committed.length > 1) steps.assertFits(keptBytes);
+    await using pack = await NewPack.begin(this.dependencies, manifest, 3, throttle, nowMs);
     const layouts = new Layouts(this.dependencies.archive.packs, manifest);
     const loans = new NewLoans(store, layouts, pack, records);
     const sorted = [...paths.keys()].sort();
@@ -205,7 +197,7 @@ export class Compaction {
         .map(changeIn)
         .sort((left, right) => left.revision - right.revision)
         .flatMap(({ content }) => content ?? []);
-    await using ahead = new ReadAhead(store, this.steps.isTight ? [] : sorted.flatMap(inOrder));
+    await using ahead = new ReadAhead(store, steps.isTight ? [] : sorted.flatMap(inOrder));
     for (const path of sorted) {
       const { kept = [], gone = [] } = Object.groupBy(paths.get(path) ?? [], (each) =>
         going?.has(each) ? "gone" : "kept",
@@ -218,7 +210,7 @@ export class Compaction {
       await pack.addPath(path, kept, gaps, async (content, of, which) => {
         const borrowed = await loans.add(idOf(of.record, which), content);
         if (borrowed) return borrowed;
-        const object = this.steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
+        const object = steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
         if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, () => ahead.read(content), true);
         if (!(added instanceof Error)) return added;
@@ -236,7 +228,7 @@ export class Compaction {
     }
     for (const each of committed) {
       const { incarnation, sequence } = partsOf(each.record.operation);
-      await this.throttle.spend(0);
+      await throttle.spend(0);
       pack.addReceipt(each);
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
     }

@@ -3,25 +3,17 @@ import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
 import type { RetentionPlan } from "../retention/plan.js";
 import { hasExpired } from "../writers/new-pack.js";
 import { mergesOf } from "./merges.js";
-import { keptBytesOf, type Steps } from "./steps.js";
+import { keptBytesOf, type Run } from "./steps.js";
 
 /** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
 
-/** What the choice needs of the run to which it belongs. */
-interface Run {
-  readonly steps: Steps;
-  readonly nowMs: number;
-  readonly damaged: ReadonlySet<string>;
-  readonly mended: ReadonlySet<string>;
-}
-
 /** Chooses the packs that a run writes anew, and their order. It changes nothing. */
 export class DueRewrites {
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly run: Run,
+    private readonly run: Run & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
   ) {}
 
   /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */

@@ -8,15 +8,14 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { lapseOf } from "../manifest/deleted.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
-import { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
-import type { Throttle } from "../packs/throttle.js";
 import { livesOn } from "../retention/move-links.js";
+import type { Removals } from "../retention/removals.js";
 import type { Expired } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { Forgetting, type Lapse } from "./forgetting.js";
 import { rewrite } from "./rewrite.js";
-import { noRoomFor, type Steps } from "./steps.js";
+import { noRoomFor, type Run } from "./steps.js";
 
 /** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
 const OFFERED_MAX = 20_000;
@@ -25,32 +24,31 @@ const OFFERED_TIGHT_MAX = 500;
 const SORTED_MAX = 200_000;
 
 /** What erasing needs of the run to which it belongs. */
-export interface Run {
-  readonly steps: Steps;
-  readonly throttle: Throttle;
-  readonly nowMs: number;
+interface ErasingRun extends Run {
   readonly damaged: Set<string>;
+  readonly removed: Removals;
+  bytesFreed: number;
+  manifest(): Promise<Manifest>;
   withRetries<T>(work: () => Promise<T>): Promise<T>;
-  pausably<T>(step: () => Promise<T>): Promise<T>;
+  pausablyUnder<T>(manifest: Manifest, step: () => Promise<T>): Promise<T>;
   under<T>(manifest: Manifest, work: Promise<T>): Promise<T>;
   /** Removes the packs that no longer count. */
   removeSources(): Promise<void>;
   /** Removes all that the manifest does not need. */
   sweep(): Promise<unknown>;
-  onRemoved(changes: readonly Expired[], bytesFreed: number, isForgotten: boolean): void;
 }
 
 /** The steps of a run that remove what retention otherwise never does: whole paths, and the revision before a head. */
 export class Erasing {
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly run: Run,
+    private readonly run: ErasingRun,
   ) {}
 
   /** Forgets the deleted paths of `tree` whose time is over. With `packs`, only those whose deletion lies in these. */
   async forgetLapsed(tree: string, packs?: readonly ListedPack[]): Promise<void> {
     const lapse: Lapse = (manifest) => lapseOf(manifest, this.run.nowMs);
-    const hasLapsed = lapse(await this.manifest());
+    const hasLapsed = lapse(await this.run.manifest());
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
@@ -80,7 +78,7 @@ export class Erasing {
     const { run } = this;
     const failures: unknown[] = [];
     const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
-    while (queue.length > 0 && hasColdPaths(await this.manifest()))
+    while (queue.length > 0 && hasColdPaths(await run.manifest()))
       await run.withRetries(() =>
         run.steps.run(async () => {
           const offered = queue.slice(0, run.steps.isTight ? OFFERED_TIGHT_MAX : OFFERED_MAX);
@@ -93,32 +91,23 @@ export class Erasing {
   /** Returns the paths that wait for another swap. */
   private async forgetSome(offered: readonly FilePath[], lapse: Lapse, failures: unknown[]): Promise<FilePath[]> {
     const { dependencies, run } = this;
-    const { steps, throttle, nowMs, damaged } = run;
+    const { steps, damaged } = run;
     // A segment or an object of a path that is gone would look like the last copy of a lost revision (I19).
     await run.sweep();
     await using offer = await Offer.make(dependencies, offered);
-    const cold = new Set(await offer.coldPaths());
-    const manifest = await this.manifest();
-    const { packBytesMax } = steps;
-    const forgetting = new Forgetting(dependencies, {
-      lapseOf: lapse,
-      packBytesMax,
-      avoided: damaged,
-      throttle,
-      nowMs,
-    });
+    const cold = await offer.coldPaths();
+    const manifest = await run.manifest();
+    const forgetting = new Forgetting(dependencies, run, lapse);
     const work = async (): Promise<number> => {
-      await forgetting.choose(
-        manifest,
-        offered.filter((path) => cold.has(path)),
-      );
+      await forgetting.choose(manifest, cold, damaged);
       return await forgetting.swap(manifest, offer, () => run.removeSources());
     };
     try {
       const bytesFreed = await run.under(manifest, work());
-      run.onRemoved(forgetting.changes, bytesFreed, true);
+      run.bytesFreed += bytesFreed;
+      run.removed.addPaths(forgetting.changes);
     } catch (error) {
-      if ((error instanceof PackDamagedError || error instanceof PackMissingError) && !damaged.has(error.pack)) {
+      if (isPackDamage(error) && !damaged.has(error.pack)) {
         damaged.add(error.pack);
         dependencies.warn("deleted paths stay while a pack is damaged", fromPack(error));
         throw new OvertakenError();
@@ -140,29 +129,25 @@ export class Erasing {
     const { dependencies, run } = this;
     const { throttle, nowMs } = run;
     await run.withRetries(async () => {
-      const first = await this.manifest();
+      const first = await run.manifest();
       // Heirs come first, or a lender would hand its bytes to a revision that goes next.
       const going = (await run.under(first, find(first))).toSorted((left, right) => right.fromMs - left.fromMs);
       const successors = new Map<string, string>();
       for (let [name, expired] of Map.groupBy(going, ({ pack }) => pack))
         await run.steps.run(async () => {
           while (successors.has(name)) name = successors.get(name) as string;
-          const manifest = await this.manifest();
+          const manifest = await run.manifest();
           const sources = manifest.packs.filter((pack) => pack.name === name);
           if (sources.length === 0) throw new OvertakenError();
           const wanted = { sources, expired, isErasure: true, gathers: false, throttle, nowMs };
-          const { bytesFreed, replaced } = await run.under(
-            manifest,
-            run.pausably(() => rewrite(dependencies, manifest, wanted)),
+          const { bytesFreed, replaced } = await run.pausablyUnder(manifest, () =>
+            rewrite(dependencies, manifest, wanted),
           );
           for (const [old, successor] of replaced) successors.set(old, successor.name);
-          run.onRemoved(expired, bytesFreed, false);
+          run.bytesFreed += bytesFreed;
+          for (const change of expired) run.removed.add(change);
           await run.sweep();
         });
     });
-  }
-
-  private async manifest(): Promise<Manifest> {
-    return (await this.dependencies.archive.manifests.current()).manifest;
   }
 }

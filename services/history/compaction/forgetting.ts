@@ -7,25 +7,15 @@ import { needsDeleted } from "../manifest/keeping.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
-import type { Throttle } from "../packs/throttle.js";
 import { type Expired, packedPath, tenuresOf } from "../retention/retention.js";
 import { NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
 import { discard, newTable, publish, rowsOf } from "../writers/new-table.js";
 import { copyInto, handOver, storedBytesOf } from "./rewrite.js";
 import { nameIn } from "./rewrite-draft.js";
+import type { Run } from "./steps.js";
 
 /** Says by a manifest whether the deleted path of a head may go. */
 export type Lapse = (manifest: Manifest) => (head: HeadEntry) => boolean;
-
-export interface ForgettingOptions {
-  readonly lapseOf: Lapse;
-  /** The packs of one swap are no larger together, unless a single path has that many. */
-  readonly packBytesMax: number;
-  /** Packs whose rewrite has failed. Their paths stay. */
-  readonly avoided: ReadonlySet<string>;
-  readonly throttle: Throttle;
-  readonly nowMs: number;
-}
 
 /**
  * One swap in which deleted paths leave all packs and the head tables, under an offer. Each pack that has a revision or
@@ -41,13 +31,18 @@ export class Forgetting {
 
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly options: ForgettingOptions,
+    private readonly run: Run,
+    private readonly lapseOf: Lapse,
   ) {}
 
-  /** Decides which of the cold paths of an offer go. `manifest` was read after they were found cold. */
-  async choose(manifest: Manifest, paths: readonly FilePath[]): Promise<void> {
+  /**
+   * Decides which of the cold paths of an offer go. `manifest` was read after they were found cold. `avoided` are packs
+   * whose rewrite has failed: their paths stay.
+   */
+  async choose(manifest: Manifest, paths: readonly FilePath[], avoided: ReadonlySet<string>): Promise<void> {
     const { sources } = this;
-    const { packBytesMax, avoided } = this.options;
+    // The packs of one swap are no larger together, unless a single path has that many.
+    const { packBytesMax } = this.run.steps;
     const lapsed = await this.lapsedOf(manifest, paths);
     let packBytes = 0;
     for (const path of paths) {
@@ -72,8 +67,8 @@ export class Forgetting {
 
   /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
-    const { dependencies } = this;
-    const { lapseOf, throttle } = this.options;
+    const { dependencies, lapseOf } = this;
+    const { throttle } = this.run;
     const hasLapsed = lapseOf(manifest);
     const heads: { head: HeadEntry; hash: string }[] = [];
     for (const path of paths.toSorted()) {
@@ -89,9 +84,9 @@ export class Forgetting {
 
   /** Returns by how much the packs have shrunk. `sweep` removes the packs that no longer count. */
   async swap(first: Manifest, offer: Offer, sweep: () => Promise<void>): Promise<number> {
-    const { dependencies, heads, changes, sources } = this;
+    const { dependencies, heads, changes, sources, lapseOf } = this;
     const { volume, archive } = dependencies;
-    const { lapseOf, throttle, nowMs } = this.options;
+    const { throttle, nowMs } = this.run;
     if (heads.length === 0) return 0;
     const handed = await handOver(dependencies, first, sources, { expired: changes, throttle, nowMs });
     const { manifest, bytesFreed } = handed;
@@ -135,7 +130,7 @@ export class Forgetting {
 
   private async write(manifest: Manifest, sources: ListedPack[]): Promise<{ packs: ListedPack[]; table: ListedTable }> {
     const { dependencies, heads, changes } = this;
-    const { throttle, nowMs } = this.options;
+    const { throttle, nowMs } = this.run;
     const wanted = { expired: [], forgotten: new Set(heads.map(({ path }) => path)), gathers: false, throttle, nowMs };
     const isGoing = memberOf(changes);
     const packs: ListedPack[] = [];

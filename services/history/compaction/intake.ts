@@ -8,10 +8,9 @@ import { unless } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { bytesToPack } from "../loans/new-loans.js";
 import type { Manifest, PackedJournal } from "../manifest/manifest.js";
-import type { Throttle } from "../packs/throttle.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { keepRemains } from "./remains.js";
-import type { Steps } from "./steps.js";
+import type { Run } from "./steps.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
 const CHANGES_MAX = 12_000;
@@ -60,8 +59,7 @@ export class Intake {
 
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly throttle: Throttle,
-    private readonly steps: Steps,
+    private readonly run: Run,
     /** The part of the limits on changes and records that there is memory for. */
     private readonly share: number,
   ) {}
@@ -88,8 +86,8 @@ export class Intake {
   private get load(): number {
     return Math.max(
       this.changes / (this.share * CHANGES_MAX),
-      this.recordBytes / Math.min(this.share * RECORD_BYTES_MAX, this.steps.recordBytesMax),
-      this.contentBytes / Math.min(CONTENT_BYTES_MAX, this.steps.contentBytesMax),
+      this.recordBytes / Math.min(this.share * RECORD_BYTES_MAX, this.run.steps.recordBytesMax),
+      this.contentBytes / Math.min(CONTENT_BYTES_MAX, this.run.steps.contentBytesMax),
     );
   }
 
@@ -110,7 +108,7 @@ export class Intake {
       const record = scanned.type === "operation" ? scanned.record : undefined;
       const contentBytes = record ? bytesToPack(record) : 0;
       // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
-      if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.steps.contentBytesMax) return "full";
+      if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.run.steps.contentBytesMax) return "full";
       frames.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
       at = scanned.next;
@@ -118,7 +116,7 @@ export class Intake {
       this.recordBytes += sizeBytes;
       this.changes += record?.changes.length ?? 1;
       this.contentBytes += contentBytes;
-      await this.throttle.spend(sizeBytes);
+      await this.run.throttle.spend(sizeBytes);
       if (at.sequence >= sequence) return "target";
       if (this.load >= loadMax) return "full";
     }

@@ -13,7 +13,7 @@ import { withoutExpired } from "../manifest/keeping.js";
 import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
-import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import { RetentionPlan, sumOf } from "../retention/plan.js";
 import { Removals } from "../retention/removals.js";
@@ -45,10 +45,10 @@ export class Maintenance {
   readonly steps: Steps;
   readonly throttle: Throttle;
   readonly erasing: Erasing;
-  private readonly sweep: Sweep;
+  private readonly sweeper: Sweep;
   private readonly due: DueRewrites;
   /** The damaged packs that this run has tried to write anew. */
-  private readonly mended = new Set<string>();
+  readonly mended = new Set<string>();
   private hasBuilt = false;
   private readonly successors = new Successors();
 
@@ -56,27 +56,15 @@ export class Maintenance {
     private readonly dependencies: HistoryDependencies,
     readonly nowMs: number,
     /** Packs that this replica has found damaged. The background does not try them again. */
-    private readonly damaged: Set<string>,
-    private readonly signal: AbortSignal | undefined,
+    readonly damaged: Set<string>,
+    readonly signal: AbortSignal | undefined,
     private readonly packWanted?: PackWanted,
   ) {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
-    this.sweep = new Sweep(dependencies);
+    this.sweeper = new Sweep(dependencies);
     this.steps = new Steps(dependencies);
-    this.due = new DueRewrites(dependencies, { steps: this.steps, nowMs, damaged, mended: this.mended });
-    this.erasing = new Erasing(dependencies, {
-      ...{ steps: this.steps, throttle: this.throttle, nowMs, damaged },
-      withRetries: (work) => this.withRetries(work),
-      under: (manifest, work) => this.under(manifest, work),
-      pausably: (step) => this.pausably(step),
-      removeSources: () => this.removeSources(),
-      sweep: () => this.sweep.run(nowMs),
-      onRemoved: (changes, bytesFreed, isForgotten) => {
-        this.bytesFreed += bytesFreed;
-        if (isForgotten) this.removed.addPaths(changes);
-        else for (const change of changes) this.removed.add(change);
-      },
-    });
+    this.due = new DueRewrites(dependencies, this);
+    this.erasing = new Erasing(dependencies, this);
   }
 
   /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
@@ -105,18 +93,18 @@ export class Maintenance {
   }
 
   private async packAll(): Promise<void> {
-    const { steps, nowMs } = this;
+    const { steps } = this;
     // The sweep comes first, since it may make the room that all else needs.
-    await steps.run(() => this.sweep.run(nowMs));
+    await steps.run(() => this.sweep());
     await this.tendTables();
-    const compaction = await Compaction.begin(this.dependencies, this.throttle, nowMs, steps, this.signal);
+    const compaction = await Compaction.begin(this.dependencies, this);
     while (!compaction.isDone) {
       // What fails here is reported when retention has its own turn.
       if (await steps.isCramped()) await this.makeRoom?.().catch(() => undefined);
       await steps.run(async () => {
         const manifest = await this.manifest();
         await this.under(manifest, compaction.step(manifest));
-        await this.sweep.run(nowMs);
+        await this.sweep();
       });
       await this.tendTables();
     }
@@ -219,10 +207,7 @@ export class Maintenance {
   }
 
   survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
-    return this.under(
-      plan.manifest,
-      this.pausably(() => plan.survey(onExpired)),
-    );
+    return this.pausablyUnder(plan.manifest, () => plan.survey(onExpired));
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
@@ -237,12 +222,9 @@ export class Maintenance {
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
-          await this.under(
-            manifest,
-            this.pausably(() => this.replace(manifest, sources, plan, isEager)),
-          );
+          await this.pausablyUnder(manifest, () => this.replace(manifest, sources, plan, isEager));
         } catch (error) {
-          if (error instanceof PackDamagedError || error instanceof PackMissingError) {
+          if (isPackDamage(error)) {
             // The set needs a pack that is beyond help, and waits for its backup.
             if (this.mended.has(error.pack)) return;
             const own = sources.find(({ name }) => name === error.pack);
@@ -254,15 +236,15 @@ export class Maintenance {
           const keptBytes = keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
           failures.push(noRoomFor(keptBytes, error));
         }
-        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(this.nowMs) : this.removeSources());
+        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep() : this.removeSources());
       });
     }
     if (failures.length > 0) throw failures[0];
   }
 
   /** Runs a step that only reads packs or replaces them. On a full volume it keeps the history: all need its room. */
-  private pausably<T>(step: () => Promise<T>): Promise<T> {
-    return this.steps.isTight ? step() : pausably(step);
+  pausablyUnder<T>(manifest: Manifest, step: () => Promise<T>): Promise<T> {
+    return this.under(manifest, this.steps.isTight ? step() : pausably(step));
   }
 
   /** `waiting` are the packs whose rewrites wait for this one. */
@@ -354,6 +336,14 @@ export class Maintenance {
     return { repaired, lost };
   }
 
+  /** Reads by the present manifest, and again when another writer was first. */
+  steadily<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
+    return this.withRetries(async () => {
+      const manifest = await this.manifest();
+      return await this.under(manifest, read(manifest));
+    });
+  }
+
   /** Begins `work` again when another writer was first, and with the reserve when the volume is full. */
   async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     const { steps, signal } = this;
@@ -381,11 +371,15 @@ export class Maintenance {
     }
   }
 
-  private async removeSources(): Promise<void> {
-    await this.sweep.removePacks((await this.dependencies.archive.manifests.durable()).manifest);
+  sweep(): Promise<unknown> {
+    return this.sweeper.run(this.nowMs);
   }
 
-  private async manifest(): Promise<Manifest> {
+  async removeSources(): Promise<void> {
+    await this.sweeper.removePacks((await this.dependencies.archive.manifests.durable()).manifest);
+  }
+
+  async manifest(): Promise<Manifest> {
     return (await this.dependencies.archive.manifests.current()).manifest;
   }
 }

@@ -2,6 +2,7 @@ import { VolumeFullError } from "../../errors/index.js";
 import { fromReserve, isFull } from "../../volume/spending.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Tally } from "../manifest/manifest.js";
+import type { Throttle } from "../packs/throttle.js";
 import type { Expired } from "../retention/retention.js";
 import { packBytesOf } from "./step-size.js";
 
@@ -9,6 +10,14 @@ import { packBytesOf } from "./step-size.js";
 const SHRINK = 1 / 4;
 const STEP_BYTES_MIN = 16 * 1024;
 const STEP_BYTES_MAX = 64 * 1024 * 1024;
+
+/** What the parts of one run share. */
+export interface Run {
+  readonly steps: Steps;
+  readonly throttle: Throttle;
+  readonly nowMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
 
 /**
  * The size of the steps of one run, which follows the room that they find (I20).

@@ -2,7 +2,8 @@ import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import type { Manifests } from "../manifest/manifests.js";
-import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import { isPackDamage } from "../packs/failures.js";
+import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row } from "./entry.js";
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
@@ -12,7 +13,7 @@ import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
 export type TableDamage = PackDamagedError | PackMissingError;
 
 export const isTableDamage = (error: unknown): error is TableDamage =>
-  (error instanceof PackDamagedError || error instanceof PackMissingError) && error.pack.endsWith(".heads");
+  isPackDamage(error) && error.pack.endsWith(".heads");
 
 /**
  * Answers with the newest packed change of each path, from the tables of a manifest: the newest table that has a path

@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
-import type { OperationId } from "../../model/operation.js";
 import { NEVER_MS } from "../../storage/journal/packed.js";
 import type { ListedTable } from "../manifest/manifest.js";
 import { type Block, BlockKind } from "../packs/block.js";
-import { BlockWriter } from "../packs/block-writer.js";
-import { encodeHeader } from "../packs/envelope.js";
-import { keyOfPack } from "../packs/keys.js";
+import { type BlockOptions, BlockWriter } from "../packs/block-writer.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import type { Throttle } from "../packs/throttle.js";
@@ -21,12 +18,9 @@ const LEAF_BYTES = 8 * 1024;
 const LEAVES_MAX = 128;
 const LEVEL = 3;
 
-export interface TableOptions {
+export interface TableOptions extends Pick<BlockOptions, "volumeId" | "operation"> {
   /** In `history/packs/`. */
   readonly name: string;
-  readonly volumeId: string;
-  /** Never used for another file: the table's key is derived from it. */
-  readonly operation: OperationId;
   readonly throttle: Throttle;
 }
 
@@ -42,10 +36,7 @@ export async function writeTable(packs: Packs, options: TableOptions, rows: Rows
     let table: ListedTable;
     {
       await using _open = handle;
-      const [key] = packs.keys;
-      const header = encodeHeader(options.volumeId, options.operation, key);
-      const settings = { header, key: key && keyOfPack(key, header), level: LEVEL, work: packs.work };
-      const writer = new TableWriter(new BlockWriter(handle, settings), options.throttle);
+      const writer = new TableWriter(new BlockWriter(handle, packs, { ...options, level: LEVEL }), options.throttle);
       for await (const some of rows) await writer.add(some);
       table = { name: options.name, ...(await writer.end()) };
     }

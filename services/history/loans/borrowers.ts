@@ -1,9 +1,10 @@
 /** Who borrows from a packed revision. Records in journals lean only on the newest packed revision of a path. */
 import { keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
-import { contentAt } from "../../model/record.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
+import { isBorrowed } from "../packs/pack.js";
+import { heldIn } from "../packs/packed-change.js";
 import { type LenderKeys, lenderKeysOf, type Packs } from "../packs/packs.js";
 import { Layouts, type Place } from "../store/layouts.js";
 
@@ -58,8 +59,7 @@ export async function loansFrom(
       if (!isPackDamage(error)) throw error;
       // The table of loans only repeats what the revisions say.
       await (async () => {
-        for await (const { id, body } of revisionsIn(packs, pack))
-          if (typeof body === "object" && "lender" in body) add(body.lender, id);
+        for await (const { id, body } of revisionsIn(packs, pack)) if (isBorrowed(body)) add(body.lender, id);
       })().catch((again: unknown) => {
         if (!isPackDamage(again)) throw again;
       });
@@ -107,13 +107,8 @@ export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly 
 }
 
 async function* revisionsIn(packs: Packs, pack: ListedPack, isStrict = false) {
-  for await (const { path, changes } of packs.paths(pack, isStrict ? {} : { onDamage: () => undefined }))
-    for (const { record, body, externalBody } of changes) {
-      const change = record.changes[0]!;
-      for (const [revision, own] of [
-        [change.revision - 1, externalBody],
-        [change.revision, body],
-      ] as const)
-        if (contentAt(change, revision)) yield { id: { operation: record.operation, path, revision }, body: own };
-    }
+  for await (const { changes } of packs.paths(pack, isStrict ? {} : { onDamage: () => undefined }))
+    for (const change of changes)
+      for (const { path, revision, body } of heldIn(change))
+        yield { id: { operation: change.record.operation, path, revision }, body };
 }

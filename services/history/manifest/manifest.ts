@@ -11,6 +11,12 @@ const whole = z.number().int().nonnegative();
 const Span = z.object({ first: whole, last: whole, record: whole });
 export type Span = z.infer<typeof Span>;
 
+export const joinedSpan = (span: Span, other = span): Span => ({
+  first: Math.min(span.first, other.first),
+  last: Math.max(span.last, other.last),
+  record: Math.max(span.record, other.record),
+});
+
 /** An estimate of what has expired in a pack, by retention's looks up to `atMs`. A change may be counted twice. */
 const Tally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
 export type Tally = z.infer<typeof Tally>;

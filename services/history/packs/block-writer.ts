@@ -1,14 +1,17 @@
 import { create, toBinary } from "@bufbuild/protobuf";
 import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
+import type { OperationId } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
 import { type Block, BlockKind, type Compressed, type Sealed, sealCompressed } from "./block.js";
 import { joined, sha256Of, xorOf } from "./bytes.js";
+import type { PackDependencies } from "./dependencies.js";
 import type { PackLocation } from "./entries.js";
-import { encodeTrailer } from "./envelope.js";
+import { encodeHeader, encodeTrailer } from "./envelope.js";
+import { keyOfPack } from "./keys.js";
 import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
-import { giveUp, inline, type Work } from "./work.js";
+import { giveUp, inline } from "./work.js";
 
 /** Half of this takes up to a fifth more space; twice this saves a tenth, and each read takes longer. */
 export const CONTENTS_BYTES_MAX = 512 * 1024;
@@ -27,13 +30,14 @@ const PARITY_BLOCKS_MAX = 8;
 
 const NO_KEYS: KeyRange = { firstKey: "", lastKey: "" };
 
-interface Settings {
-  readonly header: Buffer;
-  readonly key: Uint8Array | undefined;
+export interface BlockOptions {
+  readonly volumeId: string;
+  /** Never used for another file, not even after a failure: the file's key is derived from it. */
+  readonly operation: OperationId;
+  /** Of zstd. */
   readonly level: number;
-  readonly work: Work;
-  /** Adds parity for the blocks of revisions. */
-  readonly hasParity?: boolean | undefined;
+  /** Adds parity for the blocks of revisions. Only format 3 does. */
+  readonly hasParity?: boolean;
 }
 
 /** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. */
@@ -52,11 +56,18 @@ export class BlockWriter {
   private readonly spent: Uint8Array[] = [];
   private writtenBytes = 0;
   private unlisted = FIRST_UNLISTED;
+  private readonly header: Buffer;
+  private readonly key: Uint8Array | undefined;
 
   constructor(
     private readonly handle: Handle,
-    private readonly settings: Settings,
-  ) {}
+    private readonly packs: PackDependencies,
+    private readonly options: BlockOptions,
+  ) {
+    const [key] = packs.keys;
+    this.header = encodeHeader(options.volumeId, options.operation, key);
+    this.key = key && keyOfPack(key, this.header);
+  }
 
   /** Copies the bytes. */
   async addChunk(bytes: Uint8Array): Promise<PackLocation> {
@@ -73,7 +84,7 @@ export class BlockWriter {
     await this.endContents();
     const block = this.blocks.length;
     const { contents } = BlockKind;
-    await this.list(contents, sealCompressed(compressed, contents, { key: this.settings.key, block }), NO_KEYS);
+    await this.list(contents, sealCompressed(compressed, contents, { key: this.key, block }), NO_KEYS);
     return block;
   }
 
@@ -88,7 +99,7 @@ export class BlockWriter {
     const directory = create(PackDirectorySchema, { blocks: this.blocks });
     const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
     const offset = await this.append(stored);
-    const sha256 = sha256Of(joined([this.settings.header, stored]));
+    const sha256 = sha256Of(joined([this.header, stored]));
     const trailer = encodeTrailer({ offset, length: stored.length, block: this.blocks.length, sha256 });
     await this.append(trailer);
     await this.write();
@@ -130,7 +141,7 @@ export class BlockWriter {
     const [firstKey, lastKey] = [Buffer.from(keys.firstKey, "latin1"), Buffer.from(keys.lastKey, "latin1")];
     const { dueMs = 0 } = keys;
     this.blocks.push(create(PackBlockSchema, { offset, length, kind, sha256, firstKey, lastKey, dueMs }));
-    if (this.settings.hasParity && kind === BlockKind.revisions)
+    if (this.options.hasParity && kind === BlockKind.revisions)
       this.guarded.push({ block: this.blocks.at(-1)!, stored });
     if (kind === BlockKind.contents) this.spent.push(stored);
   }
@@ -143,13 +154,13 @@ export class BlockWriter {
   }
 
   private seal(kind: BlockKind, raw: Uint8Array, block = this.blocks.length): Promise<Sealed> {
-    const { work, level, key } = this.settings;
-    return (raw.length > INLINE_BYTES_MAX ? work : inline)("seal", raw, kind, level, { key, block });
+    const work = raw.length > INLINE_BYTES_MAX ? this.packs.work : inline;
+    return work("seal", raw, kind, this.options.level, { key: this.key, block });
   }
 
   /** Returns the offset of `bytes` in the file. */
   private async append(bytes: Uint8Array): Promise<number> {
-    const written = this.sizeBytes === 0 ? joined([this.settings.header, bytes]) : bytes;
+    const written = this.sizeBytes === 0 ? joined([this.header, bytes]) : bytes;
     this.unwritten.push(written);
     this.sizeBytes += written.length;
     if (this.sizeBytes - this.writtenBytes >= UNWRITTEN_BYTES_MAX) await this.write();

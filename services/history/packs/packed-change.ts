@@ -1,6 +1,7 @@
 import type { Content } from "../../model/content.js";
+import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import type { PackedChange } from "./pack.js";
+import type { PackedBody, PackedChange } from "./pack.js";
 
 /** A pack holds each change of an operation as a record of its own. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -31,4 +32,26 @@ export function joined<T extends { readonly first: number; readonly last: number
     else all.push(range);
   }
   return all;
+}
+
+/** A revision that has a content. */
+export interface RevisionContent {
+  readonly path: FilePath;
+  readonly revision: number;
+  readonly content: Content;
+}
+
+export const heldBy = ({ path, revision, content, external }: PathChange): RevisionContent[] => [
+  ...(external?.deleted === false ? [{ path, revision: revision - 1, content: external.content }] : []),
+  ...(content ? [{ path, revision, content }] : []),
+];
+
+export function heldIn({
+  record,
+  body,
+  externalBody,
+}: PackedChange): (RevisionContent & { readonly body: PackedBody })[] {
+  return record.changes.flatMap((change) =>
+    heldBy(change).map((held) => ({ ...held, body: held.revision === change.revision ? body : externalBody })),
+  );
 }

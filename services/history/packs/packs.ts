@@ -5,12 +5,13 @@ import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
 import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, pathHash } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
 import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
-import type { Volume } from "../../volume/volume.js";
+import { objectNameOf } from "../../storage/objects/store.js";
+import { unless, type Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { joined } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
@@ -25,7 +26,6 @@ import {
   signatureOf,
 } from "./entries.js";
 import type { PackKey } from "./keys.js";
-import { readLoose } from "./loose-piece.js";
 import {
   type CoveredRange,
   PackDamagedError,
@@ -49,8 +49,6 @@ const DIRECTORY_BYTES_MIN = 128 * 1024;
 const YIELD_BYTES = 256 * 1024;
 
 const RECENT_MAX = 4;
-
-export type PathOrHash = FilePath | { readonly hash: PathHash };
 
 /** Where the loans from one path lie in a table of loans. */
 export interface LenderKeys extends KeyRange {
@@ -110,7 +108,7 @@ export class Packs implements PackDependencies {
   /** The change of `path` that made a revision, its own or an external one, or that an operation made. */
   async find(
     ref: PackRef,
-    path: PathOrHash,
+    path: FilePath,
     { revision, operation }: { readonly revision?: number | undefined; readonly operation?: OperationId | undefined },
   ): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
@@ -137,7 +135,7 @@ export class Packs implements PackDependencies {
   }
 
   /** The newest change of `path` below `revision` that lies in a sound block. */
-  async below(ref: PackRef, path: PathOrHash, revision: number): Promise<PackedChange | undefined> {
+  async below(ref: PackRef, path: FilePath, revision: number): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
     const keys = keysOf(path, 1, Math.min(revision - 1, Number.MAX_SAFE_INTEGER));
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys).reverse()) {
@@ -150,17 +148,17 @@ export class Packs implements PackDependencies {
     return undefined;
   }
 
-  async ranges(ref: PackRef, path: PathOrHash): Promise<readonly CoveredRange[]> {
+  async ranges(ref: PackRef, path: FilePath): Promise<readonly CoveredRange[]> {
     const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
     return entry ? decodePath(entry.value).ranges : [];
   }
 
-  async periods(ref: PackRef, path: PathOrHash): Promise<Period[]> {
+  async periods(ref: PackRef, path: FilePath): Promise<Period[]> {
     const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
     return entry ? decodePeriods(entry.value) : [];
   }
 
-  async path(ref: PackRef, path: PathOrHash): Promise<PackedPath | undefined> {
+  async path(ref: PackRef, path: FilePath): Promise<PackedPath | undefined> {
     const [first, ...others] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0));
     return (
       first && { ...decodePath(first.value), changes: others.map(({ value }) => decodeChange(value, ref)).reverse() }
@@ -325,8 +323,8 @@ export function lenderKeysOf(lenders: readonly { path: FilePath; first: number; 
   return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }
 
-function keysOf(path: PathOrHash, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {
-  const hash = typeof path === "string" ? pathHash(path) : path.hash;
+function keysOf(path: FilePath, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {
+  const hash = pathHash(path);
   return { firstKey: revisionKey(hash, first), lastKey: revisionKey(hash, last) };
 }
 
@@ -340,4 +338,16 @@ async function scanned(file: PackFile, block: Block, { onDamage, throttle }: Sca
     onDamage(error);
     return undefined;
   }
+}
+
+/** Reads a piece that lies in an object, from its byte `at` on, as far as `into` has room. Returns how many bytes. */
+async function readLoose(volume: Volume, piece: Piece, at: number, into: Uint8Array): Promise<number> {
+  const name = objectNameOf(piece.object ?? "");
+  const wanted = into.subarray(0, piece.length - at);
+  const read = async (): Promise<number> => {
+    await using handle = await volume.openRead(volume.control(name));
+    return await handle.read(wanted, piece.offset + at);
+  };
+  if ((await unless(["ENOENT"], read())) === wanted.length) return wanted.length;
+  throw new PackDamagedError(piece.pack.name, 0, `a content that it has left in ${name} is missing or cut short`);
 }

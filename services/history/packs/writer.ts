@@ -3,20 +3,17 @@ import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
 import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/loan.js";
-import type { OperationId } from "../../model/operation.js";
 import { pathHash } from "../../model/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import { spend } from "../../model/spent-buffers.js";
 import { encodeOperation } from "../../storage/journal/record.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import { BlockKind, type Compressed } from "./block.js";
-import { BlockWriter } from "./block-writer.js";
+import { type BlockOptions, BlockWriter } from "./block-writer.js";
 import { joined, sha256Of } from "./bytes.js";
 import { Chunker, WHOLE_BYTES_MAX } from "./chunker.js";
 import { type Chunk, Chunks, placesOf } from "./chunks.js";
 import { encodeChange, encodePath, receiptKey, revisionKey, type StoredBody, type StoredLoan } from "./entries.js";
-import { encodeHeader } from "./envelope.js";
-import { keyOfPack } from "./keys.js";
 import { LoanWriter } from "./loan-writer.js";
 import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
 import type { Packs } from "./packs.js";
@@ -27,16 +24,9 @@ import { Throttle } from "./throttle.js";
 /** A change of a cold path reads one such block for its head. Four times this saves a few bytes for each path. */
 const REVISIONS_BLOCK_BYTES = 16 * 1024;
 
-export interface PackOptions {
+export interface PackOptions extends BlockOptions {
   /** In `history/packs/`, which must exist. */
   readonly name: string;
-  readonly volumeId: string;
-  /** Never used for another pack, not even after a failure: the pack's key is derived from it. */
-  readonly operation: OperationId;
-  /** Of zstd. */
-  readonly level: number;
-  /** Adds parity for the table of revisions. Only format 3 does. */
-  readonly hasParity?: boolean;
   readonly throttle?: Throttle | undefined;
 }
 
@@ -79,16 +69,7 @@ export class PackWriter implements AsyncDisposable {
     private readonly name: Name,
     private readonly handle: Handle,
   ) {
-    const [key] = packs.keys;
-    const header = encodeHeader(options.volumeId, options.operation, key);
-    const { level, hasParity } = options;
-    this.blocks = new BlockWriter(handle, {
-      header,
-      key: key && keyOfPack(key, header),
-      level,
-      hasParity,
-      work: packs.work,
-    });
+    this.blocks = new BlockWriter(handle, packs, options);
     this.chunks = new Chunks(this.blocks);
     this.throttle = options.throttle ?? new Throttle(0);
     this.loans = new LoanWriter(this.blocks, this.throttle);

@@ -2,6 +2,7 @@ import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
 import type { Drawn } from "../../memory/budget.js";
+import { byText } from "../../model/event-loop.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
@@ -101,17 +102,14 @@ export class Purge {
     );
     await run.erasing.forget(selection.deleted, lapseAt(selection.deleted));
     await run.withRetries(() => run.tendTables(true));
-    const { generation } = await this.manifest();
+    const { generation } = await run.manifest();
     const suspects = await suspectsOf(dependencies, goingOf(selection));
     // Each replica empties its caches when it reads the manifest. A copy that was made meanwhile gets into a pack.
     await steps.settle();
-    const { named, isDoubtful } = await run.withRetries(async () => {
-      const now = await this.manifest();
-      return await run.under(now, this.select(now, heads));
-    });
+    const { named, isDoubtful } = await run.steadily((now) => this.select(now, heads));
     const left = new Set(named.map(keyOf));
     const gone = selection.named.filter((each) => !left.has(keyOf(each)));
-    const leftovers = await leftoversOf(dependencies, await this.manifest(), generation, gone, suspects);
+    const leftovers = await leftoversOf(dependencies, await run.manifest(), generation, gone, suspects);
     const goneKeys = new Set(gone.map(keyOf));
     const after = { ...selection, isDoubtful, named: [...gone, ...named.map(asLeft)] };
     const sharing = sharers.filter((id) => !goneKeys.has(keyOf(id)));
@@ -128,7 +126,7 @@ export class Purge {
   /** The sharers have to be found before the rewrite, which hands the bytes over to them. */
   private survey(heads: readonly HeadEntry[], drawn: Drawn): Promise<{ selection: Selection; sharers: RevisionId[] }> {
     const { packs } = this.dependencies.archive;
-    const look = async (manifest: Manifest) => {
+    return this.run.steadily(async (manifest) => {
       const selection = await this.select(manifest, heads, drawn);
       let hasLoans = false;
       for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
@@ -137,10 +135,6 @@ export class Purge {
         ({ digest, sizeBytes }) => digest && (hasLoans || sizeBytes > WHOLE_BYTES_MAX),
       );
       return { selection, sharers: await holdersOf(packs, manifest, shared) };
-    };
-    return this.run.withRetries(async () => {
-      const manifest = await this.manifest();
-      return await this.run.under(manifest, look(manifest));
     });
   }
 
@@ -163,7 +157,7 @@ export class Purge {
     for (const each of named) if (each.reason) note(each, each.reason, each.snapshots);
     for (const id of copies.same) note(id, "SAME_CONTENT");
     for (const id of [...sharers, ...copies.derived]) note(id, "SHARED_BYTES");
-    const kept = await keptForPeople(dependencies, await this.manifest());
+    const kept = await keptForPeople(dependencies, await this.run.manifest());
     const warnings = await transfersOf(dependencies);
     // A client repeats a purge that broke off without telling its caller.
     if (hasGaps)
@@ -174,8 +168,7 @@ export class Purge {
     return {
       removed,
       remaining: [...remaining.values()].sort(
-        (left, right) =>
-          Number(left.path > right.path) - Number(left.path < right.path) || left.revision - right.revision,
+        (left, right) => byText(left.path, right.path) || left.revision - right.revision,
       ),
       unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])],
       warnings,
@@ -194,10 +187,6 @@ export class Purge {
 
   private select(manifest: Manifest, heads: readonly HeadEntry[], drawn?: Drawn): Promise<Selection> {
     return select(this.dependencies, manifest, this.target, heads, this.run.throttle, drawn?.resize);
-  }
-
-  private async manifest(): Promise<Manifest> {
-    return (await this.dependencies.archive.manifests.current()).manifest;
   }
 }
 

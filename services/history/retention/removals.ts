@@ -1,3 +1,4 @@
+import { byText } from "../../model/event-loop.js";
 import type { Expired } from "./retention.js";
 
 /** More runs than any answer has room for. */
@@ -31,9 +32,7 @@ export class Removals {
 
   list(): { runs: readonly RemovedRun[]; isTruncated: boolean } {
     const joined: RemovedRun[] = [];
-    this.runs.sort(
-      (left, right) => Number(left.path > right.path) - Number(left.path < right.path) || left.first - right.first,
-    );
+    this.runs.sort((left, right) => byText(left.path, right.path) || left.first - right.first);
     for (const next of this.runs) {
       const run = joined.at(-1);
       if (run?.path === next.path && run.last + 1 === next.first)

@@ -21,7 +21,7 @@ import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifes
 import { type Manifests, numberOf } from "../manifest/manifests.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
 import { isBorrowed, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
-import { changeIn, externalOf, joined, recordOf } from "../packs/packed-change.js";
+import { changeIn, heldIn, joined, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
@@ -313,14 +313,8 @@ export class Archive implements Packed, PackedContents {
     if (!place) return "lost";
     const { operation, path, revision } = place;
     const found = await this.changeIn(manifest, operation, path, { revision });
-    if (!found) return "lost";
-    const change = changeIn(found);
-    for (const [own, body] of [
-      [change.content, found.body],
-      [externalOf(change), found.externalBody],
-    ] as const)
-      if (own && sameBytes(own.sha256, content.sha256) && typeof body !== "string") return body;
-    return "lost";
+    const kept = found ? heldIn(found).filter(({ body }) => body !== "lost") : [];
+    return kept.findLast((each) => sameBytes(each.content.sha256, content.sha256))?.body ?? "lost";
   }
 
   /** The receipt of `operation` in the packs of `manifest`. Throws the errors of packs. */

@@ -2,17 +2,10 @@ import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import type { Content } from "../../model/content.js";
 import { composeAll, isLent, keyOf, type RevisionId, type Run } from "../../model/loan.js";
-import { contentAt } from "../../model/record.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
-import {
-  type BorrowedBody,
-  isBorrowed,
-  PackDamagedError,
-  type PackedBody,
-  PackMissingError,
-  type PackRef,
-  type Piece,
-} from "../packs/pack.js";
+import { firstOf, isPackDamage } from "../packs/failures.js";
+import { type BorrowedBody, isBorrowed, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
+import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
 /** A block of contents, or a loose object; or, without a pack, a lender whose bytes are not there. */
@@ -56,18 +49,12 @@ export class Layouts {
 
   /** Undefined if no pack has that revision with a content. Throws the errors of packs. */
   async find({ operation, path, revision }: RevisionId): Promise<PackedRevision | undefined> {
-    const failures: unknown[] = [];
-    for (const pack of this.packs.likeliest(packsOf(this.manifest, operation))) {
-      const found = await this.packs
-        .find(pack, path, { revision })
-        .catch((error: unknown) => void failures.push(error));
-      const change = found?.record.operation === operation ? found.record.changes[0] : undefined;
-      const content = change && contentAt(change, revision);
-      if (found && content)
-        return { pack, content, body: revision === change.revision ? found.body : found.externalBody };
-    }
-    if (failures.length > 0) throw failures[0];
-    return undefined;
+    return await firstOf(this.packs.likeliest(packsOf(this.manifest, operation)), async (pack) => {
+      const found = await this.packs.find(pack, path, { revision });
+      if (found?.record.operation !== operation) return undefined;
+      const held = heldIn(found).find((each) => each.revision === revision);
+      return held && { pack, content: held.content, body: held.body };
+    });
   }
 
   async of(body: BorrowedBody): Promise<Layout> {
@@ -109,7 +96,7 @@ export class Layouts {
       const found = await this.find(id);
       if (found && found.body !== "lost") step = stepOf(found.body, found.content);
     } catch (error) {
-      if (!(error instanceof PackDamagedError || error instanceof PackMissingError)) throw error;
+      if (!isPackDamage(error)) throw error;
       step = { ...step, damage: error };
     }
     this.steps.set(key, step);

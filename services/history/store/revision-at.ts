@@ -2,7 +2,9 @@ import { isOperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
-import { type CoveredRange, PackDamagedError, type PackedChange, PackMissingError } from "../packs/pack.js";
+import { isPackDamage } from "../packs/failures.js";
+import type { CoveredRange, PackedChange } from "../packs/pack.js";
+import { changeIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
 /** How many changes it follows from the head, before it searches the packs. */
@@ -10,9 +12,6 @@ const STEPS_MAX = 3;
 const PACKS_AT_FIRST = 2;
 
 type RangeOfPack = CoveredRange & { readonly pack: ListedPack };
-
-const isDamage = (error: unknown): boolean => error instanceof PackDamagedError || error instanceof PackMissingError;
-const changeIn = ({ record }: PackedChange) => record.changes[0]!;
 
 /**
  * Finds the number of the newest revision of a path that a manifest of some generation had. Generations never fall along
@@ -117,7 +116,7 @@ export class RevisionAt {
     try {
       return await read;
     } catch (error) {
-      if (!isDamage(error)) throw error;
+      if (!isPackDamage(error)) throw error;
       this.hasMetDamage = true;
       return undefined;
     }

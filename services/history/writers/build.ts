@@ -37,7 +37,7 @@ export interface BuildOptions {
  */
 export async function buildHeads(dependencies: TableDependencies, options: BuildOptions = {}): Promise<void> {
   const throttle = options.throttle ?? new Throttle(dependencies.limits.compactBytesPerSecond);
-  await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false, options.lost ?? []);
+  await using build = new Build(dependencies, throttle, options);
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const { manifest } = await dependencies.archive.manifests.current();
     assert(allows(manifest, "headTables"), "older versions know no head tables");
@@ -68,8 +68,7 @@ class Build implements AsyncDisposable {
   constructor(
     private readonly dependencies: TableDependencies,
     private readonly throttle: Throttle,
-    private readonly acceptsLoss: boolean,
-    private readonly lost: readonly HeadEntry[],
+    private readonly options: BuildOptions,
   ) {}
 
   /** Adds what the packs and tables of `manifest` have that is new. */
@@ -81,7 +80,8 @@ class Build implements AsyncDisposable {
       this.seen.clear();
       this.erasures = manifest.erasures;
     }
-    if (this.seen.size === 0 && this.lost.length > 0) await this.addRun(rowsOf(this.lost));
+    const { lost = [], acceptsLoss } = this.options;
+    if (this.seen.size === 0 && lost.length > 0) await this.addRun(rowsOf(lost));
     const isNew = ({ name }: { name: string }): boolean => !this.seen.has(name);
     const old = manifest.heads?.filter(isNew) ?? [];
     // First, so that an entry of a table, which knows `dueMs` and stat data, wins over the same head from a pack.
@@ -89,7 +89,7 @@ class Build implements AsyncDisposable {
     this.areTablesWhole &&= manifest.heads !== undefined && tables.damageIn(manifest).length === 0;
     for (const { name } of old) this.seen.add(name);
     await this.addPacks(manifest.packs.filter(isNew));
-    if (this.packDamage && !this.areTablesWhole && !this.acceptsLoss) throw fromPack(this.packDamage);
+    if (this.packDamage && !this.areTablesWhole && !acceptsLoss) throw fromPack(this.packDamage);
     if (this.runs.length === 0) return;
     const isDone = this.runs.length === 1 && this.built.length === 0;
     this.built.push(isDone ? this.runs[0]! : await this.write(this.onlyLater(this.mergedRuns(this.runs))));

@@ -9,6 +9,7 @@ import { ContentCorruptError } from "../../storage/objects/store.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import {
+  joinedSpan,
   type ListedPack,
   type ListedTable,
   type Manifest,
@@ -202,12 +203,7 @@ export class NewPack implements AsyncDisposable {
   }
 
   addSpan(incarnation: string, span: Span): void {
-    const { first, last, record } = this.spans[incarnation] ?? span;
-    this.spans[incarnation] = {
-      first: Math.min(first, span.first),
-      last: Math.max(last, span.last),
-      record: Math.max(record, span.record),
-    };
+    this.spans[incarnation] = joinedSpan(span, this.spans[incarnation]);
   }
 
   /** Makes the pack durable, and reads it back. The caller lists or discards it. */

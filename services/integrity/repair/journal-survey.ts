@@ -1,11 +1,11 @@
 import { EMPTY } from "../../history/manifest/manifest.js";
+import { heldBy } from "../../history/packs/packed-change.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Mark } from "../../storage/journal/position.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Hole, JournalScan, journalsOf } from "../verify/journal-scan.js";
-import { heldBy } from "../verify/scope.js";
 import type { Borrower } from "./pack-survey.js";
 
 export interface JournaledObject {

@@ -6,13 +6,13 @@ import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { markerOf } from "../../history/writers/tentative.js";
 import { listed as namesIn } from "./files.js";
-import { ForgottenPaths } from "./forgotten-paths.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import type { ManifestSurvey } from "./manifest-survey.js";
 import { isInPlace, type PackPlace, packFiles } from "./pack-files.js";
 import { PackReading, PackSurvey } from "./pack-survey.js";
 import { overlaps, without } from "./ranges.js";
 import { counted, RepairRefusedError } from "./report.js";
+import { forgottenIn } from "./table-survey.js";
 
 export interface PackOptions {
   readonly readsContents: boolean;
@@ -89,8 +89,7 @@ export async function choosePacks(
   }
   // Their successors have all that is not forgotten. The next sweep removes them.
   const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
-  const forgotten = new ForgottenPaths();
-  if (!current) await forgotten.read(packs, journals);
+  const isForgotten = current ? undefined : await forgottenIn(packs, journals);
   const names = new Set(await namesIn(packs.volume, PACKS_DIRECTORY));
   const isTentative = (name: string): boolean => names.has(markerOf(name));
   // The pack of a capture that has not ended may never have counted. So it comes last, and yields to every record.
@@ -102,7 +101,7 @@ export async function choosePacks(
     const reading = listed.has(name) || spent.has(name) ? undefined : await bestOf(copies, read);
     if (!reading) continue;
     const own = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
-    const fresh = own.filter((each) => !forgotten.has(name, each));
+    const fresh = own.filter((each) => !isForgotten?.(name, each));
     // A writer that died may have left a pack, whole or torn, whose records are all still in journals.
     const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
     const collides = [...reading.paths].some(([path, { ranges }]) =>

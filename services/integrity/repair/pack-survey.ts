@@ -1,4 +1,4 @@
-import type { ListedPack, Span } from "../../history/manifest/manifest.js";
+import { joinedSpan, type ListedPack, type Span } from "../../history/manifest/manifest.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import {
   type BorrowedBody,
@@ -8,7 +8,7 @@ import {
   type PackRef,
 } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
-import { changeIn } from "../../history/packs/packed-change.js";
+import { changeIn, heldIn } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { fromReceipt } from "../../history/store/receipt.js";
 import { objectOf } from "../../history/writers/loose.js";
@@ -16,7 +16,6 @@ import { rangeOf, sizeOf } from "../../history/writers/new-pack.js";
 import type { RevisionId } from "../../model/loan.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { heldIn } from "../verify/scope.js";
 import { isInPlace, type PackPlace } from "./pack-files.js";
 import { type Range, united } from "./ranges.js";
 
@@ -82,8 +81,7 @@ export class PackReading {
     const { onDamage } = packs;
     for await (const { path, ranges, changes } of packs.paths(this.ref, { onDamage })) {
       const removed = ranges.filter(({ isRemoved }) => isRemoved);
-      const [newest] = changes;
-      const head = newest && { operation: newest.record.operation, ...numbersOf(newest) };
+      const head = changes[0] && headOf(changes[0]);
       this.paths.set(path, { ranges: united([...removed, ...changes.map(({ record }) => rangeOf(record))]), head });
       this.facts.hasGaps ||= removed.length > 0;
       for (const change of changes) {
@@ -112,12 +110,7 @@ export class PackReading {
 
   private span(operation: OperationId, record: number): void {
     const { incarnation, sequence } = partsOf(operation);
-    const span = this.spans[incarnation] ?? { first: sequence, last: sequence, record };
-    this.spans[incarnation] = {
-      first: Math.min(span.first, sequence),
-      last: Math.max(span.last, sequence),
-      record: Math.max(span.record, record),
-    };
+    this.spans[incarnation] = joinedSpan({ first: sequence, last: sequence, record }, this.spans[incarnation]);
   }
 
   private async check(packs: Packs, change: PackedChange, readsContents: boolean): Promise<void> {
@@ -149,9 +142,9 @@ export class PackReading {
   }
 }
 
-function numbersOf(change: PackedChange) {
+function headOf(change: PackedChange): Covered["head"] {
   const { revision, epoch } = changeIn(change);
-  return { revision, epoch };
+  return { operation: change.record.operation, revision, epoch };
 }
 
 /** Returns `value` after the damage of a pack, and throws any other error. */

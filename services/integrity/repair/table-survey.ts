@@ -9,6 +9,7 @@ import type { Packs } from "../../history/packs/packs.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { listed } from "./files.js";
+import type { JournalSurvey } from "./journal-survey.js";
 import type { PackSurvey } from "./pack-survey.js";
 
 const TABLE = /^[0-9]{1,15}\..+\.heads$/;
@@ -59,4 +60,24 @@ export async function surveyTables(packs: Packs, tables: readonly PackRef[], sur
       if (revision > (packed?.revision ?? 0)) lost.set(path, entry);
     }
   return { damaged: [...damaged], isComplete: lacking === 0, lost };
+}
+
+/**
+ * Tells whether a change in a pack is from before a table in `history/packs/` marked its path as forgotten. A crash after
+ * that swap leaves the old packs, and without a manifest only these marks tell them from packs that count.
+ */
+export async function forgottenIn(packs: Packs, journals: JournalSurvey) {
+  const marks = new Map<FilePath, { readonly generation: number; readonly revision: number }>();
+  const reader = new TableReader(packs);
+  for (const table of await tablesLeft(packs))
+    for await (const rows of reader.scan(table, { onDamage: () => undefined }))
+      for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow)) {
+        // A change that builds on the deletion shows that the table has never counted.
+        if (!journals.changesOf(path).some(({ baseOperation }) => baseOperation === operation))
+          marks.set(path, { generation: numberOf(table.name), revision });
+      }
+  return (pack: string, { path, last }: { readonly path: FilePath; readonly last: number }): boolean => {
+    const mark = marks.get(path);
+    return mark !== undefined && numberOf(pack) <= mark.generation && last <= mark.revision;
+  };
 }

@@ -1,9 +1,10 @@
 import { z } from "zod";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
+import { readWhole } from "../../volume/stale-names.js";
 import { succeeded } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
-import { bytesOf, type VerifyDependencies } from "./scope.js";
+import type { VerifyDependencies } from "./scope.js";
 
 const NAME = "verification";
 
@@ -29,9 +30,7 @@ export type Bookmark = z.infer<typeof Bookmark>;
 
 export async function readBookmark({ volume }: VerifyDependencies): Promise<Bookmark> {
   try {
-    const parts: Uint8Array[] = [];
-    for await (const part of bytesOf(volume, volume.control(NAME))) parts.push(part);
-    return Bookmark.parse(JSON.parse(Buffer.concat(parts).toString()));
+    return Bookmark.parse(JSON.parse(String(await readWhole(volume, volume.control(NAME)))));
   } catch {
     // The first interval begins with the volume.
     const made = await volume.stat(volume.control("format"));

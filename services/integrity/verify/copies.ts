@@ -1,22 +1,14 @@
 import { isPackDamage } from "../../history/packs/failures.js";
 import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
+import { heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import { asKey } from "../../history/packs/table.js";
 import type { Content } from "../../model/content.js";
 import { type FilePath, isBelow } from "../../model/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
-import {
-  bytesOf,
-  GONE,
-  heldBy,
-  heldIn,
-  isUnreadable,
-  matches,
-  type RevisionContent,
-  type VerifyScope,
-} from "./scope.js";
+import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
 
 export type ContentReader = () => AsyncIterable<Uint8Array>;
 

@@ -1,4 +1,5 @@
 import { BackupVersionError } from "../../errors/index.js";
+import { heldBy, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
@@ -11,7 +12,7 @@ import { type ContentReader, IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
 import type { VerifyContext } from "./loan-check.js";
-import { bytesOf, GONE, heldBy, isUnreadable, matches, type RevisionContent } from "./scope.js";
+import { bytesOf, GONE, isUnreadable, matches } from "./scope.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;

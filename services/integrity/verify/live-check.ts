@@ -1,10 +1,12 @@
 import { hasContent, sameTarget, typeOfContent } from "../../model/link.js";
-import { isRedo, NO_OPERATION } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
-import type { PathChange } from "../../model/record.js";
+import { isOperationId, isRedo, NO_OPERATION } from "../../model/operation.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
+import { changeOf, type PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, isWaiting, shardsAmong } from "../../storage/protocol/baton.js";
+import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";
 import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
-import { committedName } from "../../storage/protocol/names.js";
+import { committedName, namesIn } from "../../storage/protocol/names.js";
+import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
@@ -119,5 +121,21 @@ async function differenceOf(
     if (code === "EACCES") return content && differs("The service may not read the live file, so it was not compared.");
     if (isUnreadable(error)) return { problem: "CORRUPT", message: `The volume answers ${code} for the live file.` };
     throw error;
+  }
+}
+
+/** Finds committed changes that their live paths do not show. Like a read of such a path, it first tries to publish them. */
+export async function* checkPublished({ volume, resolver, tree }: VerifyScope): AsyncGenerator<Finding> {
+  for (const operation of (await namesIn(volume, "committed")).filter(isOperationId)) {
+    try {
+      await resolver.finish(operation);
+    } catch (error) {
+      // The check of its journal reports a damaged record.
+      if (isDamage(error)) continue;
+      if (!(error instanceof UnpublishedError)) throw error;
+      const message = `This revision is committed, but the path does not show it. ${obstacleAndRemedyOf(error)} It is published once that is corrected.`;
+      for (const path of error.paths.filter((each) => isWithin(each, tree)))
+        yield { problem: "MISSING", path, revision: changeOf(error.record, path)?.revision ?? 0, message };
+    }
   }
 }

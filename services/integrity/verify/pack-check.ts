@@ -10,13 +10,14 @@ import {
   PackMissingError,
   type PackRef,
 } from "../../history/packs/pack.js";
+import { heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import type { VerifyContext } from "./loan-check.js";
-import { heldIn, isUnreadable, matches, type RevisionContent } from "./scope.js";
+import { isUnreadable, matches } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */

@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
 import type { History } from "../../history/history.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
-import type { PackedBody, PackedChange } from "../../history/packs/pack.js";
 import type { Throttle } from "../../history/packs/throttle.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
@@ -43,28 +42,6 @@ export interface VerifyScope extends VerifyDependencies {
   read(sizeBytes: number): Promise<void>;
   /** Counts the revisions of a change as compared. False, and nothing is counted, if its path is not in the tree. */
   takes(change: PathChange): boolean;
-}
-
-/** A revision that has a content. */
-export interface RevisionContent {
-  readonly path: FilePath;
-  readonly revision: number;
-  readonly content: Content;
-}
-
-export const heldBy = ({ path, revision, content, external }: PathChange): RevisionContent[] => [
-  ...(external?.deleted === false ? [{ path, revision: revision - 1, content: external.content }] : []),
-  ...(content ? [{ path, revision, content }] : []),
-];
-
-export function heldIn({
-  record,
-  body,
-  externalBody,
-}: PackedChange): (RevisionContent & { readonly body: PackedBody })[] {
-  return record.changes.flatMap((change) =>
-    heldBy(change).map((held) => ({ ...held, body: held.revision === change.revision ? body : externalBody })),
-  );
 }
 
 /** ESTALE: another file has taken the name of the one that was being read. */

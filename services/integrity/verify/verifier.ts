@@ -1,4 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
+import { merged } from "../../model/merged.js";
+import { pause } from "../../model/waiting.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { isOnDuty } from "../../scheduler/duty.js";
 import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
@@ -140,36 +142,12 @@ export class Verifier {
 
 /** Yields the items of `source`, and undefined every PROGRESS_MS. `stop` ends the source when the consumer leaves. */
 async function* ticking<T>(source: AsyncGenerator<T>, stop: AbortController): AsyncGenerator<T | undefined> {
-  let wake = (): void => undefined;
-  let isTickDue = false;
-  const timer = setInterval(() => {
-    isTickDue = true;
-    wake();
-  }, PROGRESS_MS);
+  async function* ticks(): AsyncGenerator<undefined> {
+    while (await pause(PROGRESS_MS)) yield undefined;
+  }
   try {
-    for (;;) {
-      const next = source.next();
-      let isSettled = false;
-      const settled = (): void => {
-        isSettled = true;
-        wake();
-      };
-      next.then(settled, settled);
-      while (!isSettled) {
-        if (isTickDue) {
-          isTickDue = false;
-          yield undefined;
-        } else
-          await new Promise<void>((resolve) => {
-            wake = resolve;
-          });
-      }
-      const { done, value } = await next;
-      if (done) return;
-      yield value;
-    }
+    yield* merged<T | undefined>([source, ticks()]);
   } finally {
-    clearInterval(timer);
     stop.abort();
     await source.return(undefined);
   }

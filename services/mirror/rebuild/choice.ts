@@ -81,10 +81,7 @@ function asDamage(error: unknown): Error | undefined {
 }
 
 async function newestFloorOf(reader: MirrorReader, chosen: State, names: readonly StateName[]): Promise<number> {
-  const newer = names.slice(
-    0,
-    names.findIndex(({ key }) => key === chosen.key),
-  );
+  const newer = names.filter(({ key }) => key > chosen.key);
   for await (const { state } of opened(reader, newer))
     if (!(state instanceof Error)) return state.manifest.epochFloor ?? 0;
   return 0;

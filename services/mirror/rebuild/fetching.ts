@@ -5,7 +5,7 @@ import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
-import { MirrorReader } from "../reader.js";
+import type { MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type State } from "../state.js";
 import { MirrorFileMissingError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
@@ -17,23 +17,6 @@ import type { Workplace } from "./workplace.js";
 const PARALLEL = 8;
 const DAMAGED = "rebuild/damaged";
 const markOf = (place: string): string => baseNameOf(place as FilePath);
-
-/** Tells how many bytes it has read. */
-class CountingReader extends MirrorReader {
-  constructor(
-    { store, keys }: MirrorReader,
-    private readonly onBytes: (sizeBytes: number) => void,
-  ) {
-    super(store, keys);
-  }
-
-  override async *read(file: MirrorFile): AsyncGenerator<Uint8Array> {
-    for await (const bytes of super.read(file)) {
-      this.onBytes(bytes.length);
-      yield bytes;
-    }
-  }
-}
 
 /** Copies files of a mirror below `.safefile/`. A file has its name only when all its bytes are durable. */
 export class Fetching {
@@ -112,7 +95,7 @@ export class Fetching {
       progress.doneBytes += sizeBytes;
     };
     try {
-      await new CountingReader(this.reader, onBytes).fetch(file, workplace.volume, workplace.draft());
+      await this.reader.fetch(file, workplace.volume, workplace.draft(), { onBytes });
     } catch (error) {
       const isDamaged = error instanceof MirrorDamagedError;
       // The file of a whole state is missing only if that state has expired since. The next run chooses again.

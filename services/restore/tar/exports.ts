@@ -1,9 +1,9 @@
-import { RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { FilePath } from "../../model/path.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { liveFile } from "../../past/live-file.js";
-import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
+import { readRevision } from "../../past/side.js";
+import type { Store } from "../../storage/objects/store.js";
 import { ExportOvertakenError } from "./errors.js";
 import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
@@ -51,15 +51,7 @@ export class Exports {
     const { content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = await revisions.find(path, revision);
     if (!content) throw new Error(`revision ${revision} was selected, and has no content`);
     if (content.link) return linkEntry(path, { ...content, mtimeNs });
-    const read = async function* (): AsyncGenerator<Uint8Array> {
-      try {
-        yield* store.read(content);
-      } catch (error) {
-        if (!(error instanceof ContentCorruptError)) throw error;
-        throw new RevisionCorruptError({ path, revision, where: error.where }, error);
-      }
-    };
-    return { ...content, path, type: "file", mtimeNs, read };
+    return { ...content, path, type: "file", mtimeNs, read: () => readRevision(store, content, path, revision) };
   }
 
   private async live(path: FilePath, stamp: string): Promise<WrittenEntry> {
