@@ -3,34 +3,27 @@ import type { Logger } from "pino";
 import { openAccess } from "../access/access.js";
 import { CertificateEnds } from "../access/certificate-ends.js";
 import { openRedisLogin } from "../access/redis-login.js";
-import type { Server } from "../api/grpc/server.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
 import { meaningOf } from "../errors/index.js";
 import { Index } from "../index/redis/index.js";
-import type { Verifier } from "../integrity/verify/verifier.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
 import type { Mirror } from "../mirror/mirror.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
-import type { Audit } from "../monitoring/audit/audit.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../monitoring/telemetry/observer.js";
 import { measuring } from "../monitoring/telemetry/operations.js";
 import { isMeasured } from "../monitoring/telemetry/register.js";
 import { Endpoint } from "../monitoring/webhook/endpoint.js";
-import type { Watches } from "../read/watch/watches.js";
 import { connectAs } from "../redis/connecting.js";
 import { Servers } from "../redis/servers.js";
-import type { Restores } from "../restore/restores.js";
-import type { Imports } from "../restore/tar/imports.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { isAlone } from "../storage/protocol/incarnation.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { remakeDirectories } from "../storage/recovery/directories.js";
-import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import { PosixVolume } from "../volume/posix.js";
@@ -38,7 +31,6 @@ import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
-import type { Capturing } from "./capture-jobs.js";
 import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
@@ -55,22 +47,14 @@ import { assertServable } from "./storage.js";
 const CLOCK_MS = 50;
 
 /** The parts that `Replica` starts, watches and stops. */
-export interface Components {
+export interface Components extends Readonly<ReturnType<typeof serve>> {
   readonly engine: Engine;
-  readonly server: Server;
-  readonly restores: Restores;
-  readonly capturing: Capturing;
-  readonly treeJobs: TreeJobs;
-  readonly imports: Imports;
-  readonly watches: Watches;
   readonly volume: PosixVolume;
   readonly notices: Notices;
   readonly monitoring: Monitoring;
   readonly redis: Servers;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
-  readonly audit: Audit;
-  readonly verifier: Verifier;
   readonly mirror: Mirror | undefined;
 }
 

@@ -23,6 +23,7 @@ import { Lineage } from "../read/query/lineage.js";
 import { Listing } from "../read/query/listing.js";
 import { Outcomes } from "../read/query/outcomes.js";
 import { Revisions } from "../read/query/revisions.js";
+import { Timeline } from "../read/query/timeline.js";
 import { Scheduler } from "../scheduler/scheduler.js";
 import { Attempt } from "../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../storage/protocol/clock.js";
@@ -156,8 +157,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
   const listing = new Listing(volume, files, config.listEntriesMax);
   const revisions = new Revisions(index, batons, heads, resolver, files);
-  const contents =
-    contentRules && new Contents(contentRules, volume, store, files, new Outcomes(index, journals, heads, revisions));
+  const outcomes = new Outcomes(index, journals, heads, revisions);
+  const contents = contentRules && new Contents(contentRules, volume, store, files, outcomes);
 
   const validate = new Validate(volume, batons, contents);
   const recover = new Recover(
@@ -333,6 +334,9 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     files,
     listing,
     revisions,
+    outcomes,
+    managed,
+    timeline: new Timeline(revisions, volume),
     rebuild,
     budget,
     resender,

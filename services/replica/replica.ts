@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
-import type { Drained } from "../api/admin/dependencies.js";
+import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
   DrainingError,

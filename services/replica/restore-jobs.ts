@@ -3,9 +3,6 @@ import type { Config } from "../config/config.js";
 import { jobLease } from "../jobs/job-lease.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";
 import { recording } from "../monitoring/audit/changes.js";
-import { ManagedPaths } from "../past/managed-paths.js";
-import { Outcomes } from "../read/query/outcomes.js";
-import { Timeline } from "../read/query/timeline.js";
 import type { Archives } from "../restore/archives.js";
 import { RestoreStore } from "../restore/restore-store.js";
 import { Restores } from "../restore/restores.js";
@@ -21,15 +18,12 @@ interface RestoreOptions extends JobAccess {
 /** Joins restore jobs to the engine, the policies and the audit trail. */
 export function buildRestores(engine: Engine, config: Config, options: RestoreOptions): Restores {
   const { trail, aborting, log, archives } = options;
-  const { volume, journals, heads, index, revisions, clientLocks } = engine;
+  const { volume, clientLocks } = engine;
   const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
   const submit = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
   return new Restores({
     ...engine,
     jobs: new RestoreStore(volume),
-    managed: new ManagedPaths(index, engine.tails, revisions),
-    timeline: new Timeline(revisions, volume),
-    outcomes: new Outcomes(index, journals, heads, revisions),
     limits: config,
     aborting,
     archives,

@@ -2,6 +2,7 @@ import type { Logger } from "pino";
 import type { Access } from "../access/access.js";
 import { adminService } from "../api/admin/service.js";
 import { captureService } from "../api/capture/service.js";
+import type { ApiDependencies } from "../api/dependencies.js";
 import { Copies } from "../api/file-ops/copies.js";
 import { fileOpsService } from "../api/file-ops/service.js";
 import { Calls } from "../api/grpc/call.js";
@@ -20,8 +21,6 @@ import { LockFeed } from "../locks/client-locks/feed.js";
 import type { Mirror } from "../mirror/mirror.js";
 import { type Audit, buildAudit } from "../monitoring/audit/audit.js";
 import { MoveEndFinder } from "../read/query/move-ends.js";
-import { Outcomes } from "../read/query/outcomes.js";
-import { Timeline } from "../read/query/timeline.js";
 import { Trees } from "../read/query/tree.js";
 import { Chains } from "../read/watch/chains.js";
 import { Feed } from "../read/watch/feed.js";
@@ -73,7 +72,7 @@ export function serve(
   state: ReplicaState,
   access: Access,
 ) {
-  const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
+  const { journals, index, leases, heads, files, revisions, clientLocks } = engine;
   const { volumeName, auditReads } = config;
   const audit = auditOf(engine, notices, config, log, access);
   const { trail } = audit;
@@ -83,7 +82,7 @@ export function serve(
   const mutations = new Mutations(
     volumeName,
     config,
-    carryingPolicies(engine.submit, engine.history.manifests, restores.managed),
+    carryingPolicies(engine.submit, engine.history.manifests, engine.managed),
     engine.uploads,
     files,
     state,
@@ -91,7 +90,6 @@ export function serve(
     clientLocks,
     engine.contents,
   );
-  const reading = new Reading(volumeName, files, revisions, engine.store);
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
   const chains = new Chains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
@@ -109,53 +107,43 @@ export function serve(
     verified: (counts) => log.info(counts, "the store was verified"),
     warn: (what, error) => log.warn({ error: String(error) }, what),
   });
-  const past = { ...engine, timeline: new Timeline(revisions, engine.volume), managed: restores.managed };
-  const copies = new Copies(files, revisions);
+  const on: ApiDependencies = {
+    ...engine,
+    volumeName,
+    limits: config,
+    replica: state,
+    aborting: state.aborting,
+    mutations,
+    copies: new Copies(files, revisions),
+    trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
+    reading: new Reading(volumeName, files, revisions, engine.store),
+    moveEnds: new MoveEndFinder(journals, revisions),
+    watches,
+    past: engine,
+    exports: new Exports(engine),
+    imports,
+    restores,
+    treeJobs,
+    captureJobs: capturing.jobs,
+    schedules: capturing.schedules,
+    status: capturing.status,
+    lockFeed: new LockFeed(leases, clientLocks.records, config),
+    onBroken,
+    verifier,
+    mirror,
+    incidents,
+    reports,
+    audit,
+  };
   const services: Services = {
-    fileOps: fileOpsService({
-      mutations,
-      listing,
-      reading,
-      copies,
-      trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
-      revisions,
-      outcomes: new Outcomes(index, journals, heads, revisions),
-      watches,
-      limits: config,
-      aborting: state.aborting,
-    }),
-    recovery: recoveryService({
-      mutations,
-      revisions,
-      reading,
-      moveEnds: new MoveEndFinder(journals, revisions),
-      rebuild: engine.rebuild,
-      history: engine.history,
-      exports: new Exports(past),
-      imports,
-      limits: config,
-      verifier,
-      mirror,
-      restores,
-      incarnation,
-      incidents,
-    }),
-    trees: treeService({ mutations, large: engine.large, jobs: treeJobs, copies, limits: config }),
-    capture: captureService({ ...capturing, mutations, isKnown: (path) => restores.isKnown(path) }),
-    snapshots: snapshotService({ ...engine, mutations, locks: clientLocks, restores }),
-    history: historyService({ volumeName, past, reading, restores, history: engine.history }),
-    locks: lockService({
-      volumeName,
-      limits: config,
-      locks: clientLocks,
-      gate: state,
-      leases,
-      records: clientLocks.records,
-      breaking,
-      feed: new LockFeed(leases, clientLocks.records, config),
-      onBroken,
-    }),
-    admin: adminService({ volumeName, replica: state, incidents, reports, audit, limits: config }),
+    fileOps: fileOpsService(on),
+    recovery: recoveryService(on),
+    trees: treeService(on),
+    capture: captureService(on),
+    snapshots: snapshotService(on),
+    history: historyService(on),
+    locks: lockService(on),
+    admin: adminService(on),
   };
   const calls = new Calls(
     { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },

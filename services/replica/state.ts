@@ -1,4 +1,4 @@
-import type { Drains } from "../api/admin/dependencies.js";
+import type { Drains } from "../api/dependencies.js";
 import type { Gate } from "../api/mutations.js";
 import type { SafeOperationError } from "../errors/index.js";
 

@@ -1,14 +1,13 @@
 import { randomUUID } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { DrainReplicaResponseSchema } from "#gen/admin_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkRequestId, refuse } from "../grpc/fields.js";
-import type { AdminDependencies, AdminHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 const REASON_LENGTH_MAX = 512;
 
 export const drainReplica =
-  ({ replica, limits }: AdminDependencies): AdminHandler<"drainReplica"> =>
+  ({ replica, limits }: ApiDependencies): Handler<"drainReplica"> =>
   async (request) => {
     const incarnation = replica.id;
     if (request.incarnation !== "" && request.incarnation !== incarnation)
@@ -27,10 +26,10 @@ export const drainReplica =
     const draining = replica.drain(waitMs);
     replica.onDrain(reason);
     const { finished, aborted } = await draining;
-    return create(DrainReplicaResponseSchema, {
+    return {
       incarnation,
       operationsFinished: BigInt(finished),
       operationsAborted: BigInt(aborted),
       requestId,
-    });
+    };
   };

@@ -3,13 +3,14 @@ import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/admin_service_pb.js";
 import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../monitoring/report/page.js";
 import type { ReportedReplica } from "../../monitoring/report/reports.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
+import type { Handler } from "../grpc/services.js";
 import { toActivity, toMembers } from "./activity.js";
-import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 export const getReport =
-  ({ volumeName, reports }: AdminDependencies): AdminHandler<"getReport"> =>
+  ({ volumeName, reports }: ApiDependencies): Handler<"getReport"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const windowMs = request.window ? durationMs(request.window) : HOUR_MS;
@@ -19,7 +20,7 @@ export const getReport =
     const incidents: Record<string, bigint> = {};
     for (const { kind, createTimeMs } of report.incidents)
       if (createTimeMs >= window.startMs) incidents[kind] = (incidents[kind] ?? 0n) + 1n;
-    return create(v1.GetReportResponseSchema, {
+    return {
       snapshotTime: timestampFromMs(report.timeMs),
       volume: {
         volume: volumeName,
@@ -60,7 +61,7 @@ export const getReport =
       })),
       incidents,
       warnings: report.warnings,
-    });
+    };
   };
 
 /** File systems that grow on demand claim a size of 8 EiB, which is just beyond the range. */

@@ -5,14 +5,15 @@ import { isWithin } from "../../model/path.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
 import { shortNameOf } from "../grpc/method-kind.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import { SERVICES } from "../grpc/server.js";
+import type { Handler } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
-import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 /** How many entries one page searches, so that a rare match does not make a call take minutes. */
 const SEARCHED_MAX = 50_000;
@@ -21,7 +22,7 @@ const DAMAGED_MAX = 100;
 const PAGE = new RegExp(`^([0-9a-f]{8}) (\\d{1,15}) (${CHAIN}) (\\d{1,15})$`);
 
 export const listAuditEvents =
-  ({ volumeName, audit: { catalog, trail } }: AdminDependencies): AdminHandler<"listAuditEvents"> =>
+  ({ volumeName, audit: { catalog, trail } }: ApiDependencies): Handler<"listAuditEvents"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const { identity } = request;

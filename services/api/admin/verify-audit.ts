@@ -1,12 +1,13 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { fromAnchor } from "../../monitoring/audit/entry.js";
 import { verifyTrail } from "../../monitoring/audit/verifier.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { AdminDependencies, AdminHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 const ANCHORS_MAX = 1_000;
 
-export function verifyAudit({ volumeName, audit: { catalog, trail } }: AdminDependencies): AdminHandler<"verifyAudit"> {
+export function verifyAudit({ volumeName, audit: { catalog, trail } }: ApiDependencies): Handler<"verifyAudit"> {
   return async ({ volume, anchors }, { signal }) => {
     checkVolume(volume, volumeName);
     if (anchors.length > ANCHORS_MAX) refuse("anchors", `must be at most ${ANCHORS_MAX}`);

@@ -17,12 +17,13 @@ import {
   type WatchedEvent,
   watchIncidents,
 } from "../../monitoring/incidents/watch.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { toPageToken } from "../grpc/page-token.js";
+import type { Handler } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
-import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 const SEVERITIES: Record<IncidentKind, EventSeverity> = {
   REPLICA_DEAD: EventSeverity.WARNING,
@@ -134,12 +135,7 @@ export class WatchEvents {
   }
 }
 
-export const watchEvents = ({
-  volumeName,
-  incidents,
-  audit,
-  limits,
-}: AdminDependencies): AdminHandler<"watchEvents"> => {
+export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDependencies): Handler<"watchEvents"> => {
   const events = new WatchEvents(volumeName, incidents, audit, limits);
   return (request, context) => events.run(request, context);
 };

@@ -2,8 +2,9 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { EntryState, type GetStatusResponseSchema } from "#gen/capture_service_pb.js";
 import { FileType } from "#gen/common_pb.js";
 import type { StatusCounts, StatusEvent } from "../../capture/status.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { refuse } from "../grpc/fields.js";
-import type { CaptureDependencies, CaptureHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toProblem, toRoom } from "./messages.js";
 import { readTree } from "./tree.js";
 
@@ -11,7 +12,7 @@ const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, delet
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
 
 /** The caller may read the whole tree, and the call ends when it no longer may. So no entry has to be left out. */
-export const getStatus = (on: CaptureDependencies): CaptureHandler<"getStatus"> =>
+export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
   async function* (request, { signal }) {
     if (request.entriesMax < 0) refuse("entries_max", "must not be negative");
     const { path: tree, exclude } = await readTree(on, request);

@@ -6,12 +6,9 @@ import { type CaptureRequest, type CaptureView, type JobProgress, NO_COUNTS } fr
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { errorOf } from "../../jobs/stored-error.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
-import { shownStored } from "../grpc/shown.js";
-import { toStatus } from "../grpc/status.js";
-import { followedBy } from "../recovery/messages.js";
+import { followedBy, toJobFields } from "../jobs.js";
 
 /** As for restores. A scheduled capture is also known to all that may read its tree: they rely on it. */
 export const captureFollowedBy =
@@ -43,7 +40,7 @@ function toProgress(progress: JobProgress): v1.CaptureProgress {
 
 /** Paths that the caller may not read are left out. */
 export function toCapture(volume: string, { job, status }: CaptureView, rights: Rights): v1.Capture {
-  const { path, exclude, labels, identity, isScheduled = false } = job.request;
+  const { path, exclude, labels, isScheduled = false } = job.request;
   const mayRead = ({ path, name }: Problem) =>
     name === undefined ? rights.mayRead(path) : rights.mayReadUnnamed(path);
   return create(v1.CaptureSchema, {
@@ -51,13 +48,7 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
     request: { volume, path, exclude: [...exclude], labels, requestId: job.requestId || job.id },
     progress: toProgress(status.progress),
     problems: status.problems?.filter(mayRead).map(toProblem),
-    error: status.error && toStatus(shownStored(errorOf(status.error), rights)),
-    createTime: timestampFromMs(job.createTimeMs),
-    endTime: status.endTimeMs === undefined ? undefined : timestampFromMs(status.endTimeMs),
-    incarnation: status.runner,
-    traceId: job.traceId,
-    identity,
-    takeovers: status.takeovers,
+    ...toJobFields({ job, status }, rights),
     scheduled: isScheduled,
   });
 }

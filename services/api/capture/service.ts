@@ -1,25 +1,14 @@
-import type { CaptureService } from "#gen/capture_service_pb.js";
-import type { Handlers } from "../grpc/call.js";
-import { cancelCapture } from "./cancel-capture.js";
-import { deleteCaptureSchedule } from "./delete-capture-schedule.js";
-import type { CaptureDependencies } from "./dependencies.js";
-import { getCapture } from "./get-capture.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Services } from "../grpc/services.js";
+import { captureHandlers } from "./captures.js";
 import { getStatus } from "./get-status.js";
-import { listCaptureSchedules } from "./list-capture-schedules.js";
-import { listCaptures } from "./list-captures.js";
-import { setCaptureSchedule } from "./set-capture-schedule.js";
+import { scheduleHandlers } from "./schedules.js";
 import { startCapture } from "./start-capture.js";
-import { watchCapture } from "./watch-capture.js";
 
-/** The handlers of CaptureService: one file each, named after the RPC. */
-export const captureService = (on: CaptureDependencies): Handlers<typeof CaptureService> => ({
+/** The handlers of CaptureService. */
+export const captureService = (on: ApiDependencies): Services["capture"] => ({
   startCapture: startCapture(on),
-  getCapture: getCapture(on),
-  listCaptures: listCaptures(on),
-  watchCapture: watchCapture(on),
-  cancelCapture: cancelCapture(on),
+  ...captureHandlers(on),
   getStatus: getStatus(on),
-  setCaptureSchedule: setCaptureSchedule(on),
-  deleteCaptureSchedule: deleteCaptureSchedule(on),
-  listCaptureSchedules: listCaptureSchedules(on),
+  ...scheduleHandlers(on),
 });

@@ -1,10 +1,11 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { checkLabels, checkRequestId } from "../grpc/fields.js";
-import type { CaptureDependencies, CaptureHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toCapture } from "./messages.js";
 import { readTree } from "./tree.js";
 
 export const startCapture =
-  (on: CaptureDependencies): CaptureHandler<"startCapture"> =>
+  (on: ApiDependencies): Handler<"startCapture"> =>
   async (sent, { caller, traceId, rights, signal }) => {
     const requestId = checkRequestId(sent.requestId, "request_id");
     const labels = checkLabels(sent.labels, "labels");
@@ -13,7 +14,7 @@ export const startCapture =
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();
     const request = { ...asked, identity: caller.identity };
-    const view = await on.jobs.start(
+    const view = await on.captureJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
     );

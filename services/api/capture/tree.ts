@@ -1,7 +1,7 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import { checkGlobs } from "../recovery/start-restore.js";
-import type { CaptureDependencies } from "./dependencies.js";
 
 interface Named {
   readonly volume: string;
@@ -10,11 +10,11 @@ interface Named {
 }
 
 /** Reads the tree that a request names. A mistyped path must not pass for a protected one. */
-export async function readTree({ mutations, isKnown }: CaptureDependencies, request: Named) {
+export async function readTree({ mutations, restores }: ApiDependencies, request: Named) {
   checkVolume(request.volume, mutations.volumeName);
   const path = canonicalDirectory(request.path);
   const exclude = await checkGlobs(request.exclude, "exclude");
   // `stat` then says that the path is missing, or that it leads through a link.
-  if (path !== "" && !(await isKnown(path))) await mutations.files.stat(path);
+  if (path !== "" && !(await restores.isKnown(path))) await mutations.files.stat(path);
   return { path, exclude };
 }

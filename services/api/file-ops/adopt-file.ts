@@ -1,8 +1,7 @@
 import { isUtf8 } from "node:buffer";
-import { create } from "@bufbuild/protobuf";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { MutationResult } from "#gen/common_pb.js";
-import { type AdoptFileRequest, AdoptFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { AdoptFileRequest } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError, EntryStaysError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import { problemOfName, shownName } from "../../model/entry-name.js";
@@ -14,12 +13,13 @@ import { digestOf, readHandle } from "../../storage/objects/store.js";
 import type { UnnamedEntry } from "../../volume/unnamed-entry.js";
 import { codeOf, type Name, NotPlainError, type Stat, unless } from "../../volume/volume.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import { toResult } from "../grpc/messages.js";
+import type { Handler } from "../grpc/services.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 const NAME_BYTES_MAX = 255;
 
@@ -60,7 +60,7 @@ export class AdoptFile {
     const result = await this.mutations.inTrees([target, shown], options, context, (standing) =>
       this.adopt({ shown, target, entry, asked }, standing, options, context),
     );
-    return create(AdoptFileResponseSchema, { result });
+    return { result };
   }
 
   private async locate(directory: FilePath | "", name: Uint8Array, shown: FilePath): Promise<UnnamedEntry> {
@@ -240,7 +240,7 @@ function targetOf(directory: FilePath | "", { name, targetName }: AdoptFileReque
   return nfc as FilePath;
 }
 
-export const adoptFile = ({ mutations, revisions }: FileOpsDependencies): FileOpsHandler<"adoptFile"> => {
+export const adoptFile = ({ mutations, revisions }: ApiDependencies): Handler<"adoptFile"> => {
   const adoptions = new AdoptFile(mutations, revisions);
   return (request, context) => adoptions.run(request, context);
 };

@@ -1,11 +1,10 @@
-import { create } from "@bufbuild/protobuf";
-import { AppendFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkMode, checkSha256, refuse, sha256Of } from "../grpc/fields.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { type Asked, checkDataSize, fromEdit } from "./edits.js";
 
 export const appendFile =
-  ({ mutations }: FileOpsDependencies): FileOpsHandler<"appendFile"> =>
+  ({ mutations }: ApiDependencies): Handler<"appendFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const { data } = request;
@@ -17,7 +16,7 @@ export const appendFile =
     const offset = result.validatedOnly
       ? (result.file?.sizeBytes ?? 0n)
       : (result.revision?.sizeBytes ?? 0n) - BigInt(data.length);
-    return create(AppendFileResponseSchema, { result, offset });
+    return { result, offset };
   };
 
 /** Reads what to append. Throws INVALID_ARGUMENT when it is empty. */

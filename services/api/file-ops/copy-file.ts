@@ -1,12 +1,11 @@
-import { create } from "@bufbuild/protobuf";
-import { CopyFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { checkTarget } from "./move-file.js";
 
 export const copyFile =
-  ({ mutations, copies }: FileOpsDependencies): FileOpsHandler<"copyFile"> =>
+  ({ mutations, copies }: ApiDependencies): Handler<"copyFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const source = canonicalPath(request.path);
@@ -30,5 +29,5 @@ export const copyFile =
       { ...options, precondition },
       context,
     );
-    return create(CopyFileResponseSchema, { result });
+    return { result };
   };

@@ -1,23 +1,16 @@
-import { create } from "@bufbuild/protobuf";
-import { DeleteFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import type { Lease } from "../../model/operation-request.js";
 import { changeOfTree } from "../../trees/expansion.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkVolume, fromOptions, refuse, refuseConditions } from "../grpc/fields.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { refuse, refuseConditions } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 import { plain } from "../mutations.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import { fromEdit } from "./edits.js";
 
 /** Deletes a file; or a directory, by one operation for all that is in it, with the tree locked. */
 export const deleteFile =
-  ({
-    mutations,
-    trees,
-    outcomes,
-  }: Pick<FileOpsDependencies, "mutations" | "trees" | "outcomes">): FileOpsHandler<"deleteFile"> =>
+  ({ mutations, trees, outcomes }: Pick<ApiDependencies, "mutations" | "trees" | "outcomes">): Handler<"deleteFile"> =>
   async (request, context) => {
-    checkVolume(request.volume, mutations.volumeName);
-    const path = canonicalPath(request.path);
-    const options = fromOptions(request.options, mutations.limits);
+    const { path, options } = fromEdit(request, mutations);
     const { precondition } = options;
     if (precondition.ifRevision === 0)
       refuse("options.precondition.if_revision", "must not be zero: what is not there cannot be deleted");
@@ -37,5 +30,5 @@ export const deleteFile =
     const finished = removed ?? (await mutations.finish({ intents, asked }, options, context));
     const receipt = await outcomes.withChangesAt(finished.receipt, [path]);
     const result = await mutations.resultOf(path, { ...finished, receipt }, context);
-    return create(DeleteFileResponseSchema, { result });
+    return { result };
   };

@@ -1,4 +1,4 @@
-/** What the handlers that change a file's content or attributes share. */
+/** What the handlers that change one path share. */
 import type { AppendFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
@@ -9,7 +9,7 @@ import type { Mutations } from "../mutations.js";
 /** A change of one path, without what the request's options contain. */
 export type Asked = Omit<Intent, "path" | "precondition">;
 
-/** The path and options of a request that edits one file. */
+/** The path and options of a request that changes one path. */
 export function fromEdit(
   request: Pick<AppendFileRequest, "volume" | "path" | "options">,
   { volumeName, limits }: Mutations,

@@ -13,6 +13,7 @@ import type { Check, Intent, Precondition } from "../../model/operation-request.
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, sizeOf } from "../grpc/answer-size.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
@@ -28,10 +29,10 @@ import {
   sha256Of,
 } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
+import type { Handler } from "../grpc/services.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";
 import { fromAppend } from "./append-file.js";
 import type { Copies } from "./copies.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { checkTarget, moveOf } from "./move-file.js";
 import { fromEdits } from "./patch-file.js";
 import { fromAttributes } from "./set-attributes.js";
@@ -211,7 +212,7 @@ export const executeTransaction = ({
   mutations,
   revisions,
   copies,
-}: FileOpsDependencies): FileOpsHandler<"executeTransaction"> => {
+}: ApiDependencies): Handler<"executeTransaction"> => {
   const transactions = new ExecuteTransaction(mutations, revisions, copies);
   return (request, context) => transactions.run(request, context);
 };

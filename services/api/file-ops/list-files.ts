@@ -1,21 +1,20 @@
 import { isUtf8 } from "node:buffer";
 import { randomBytes } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
 import { FileType } from "#gen/common_pb.js";
-import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { isWithin, problemOfPath } from "../../model/path.js";
 import type { EntryType } from "../../volume/volume.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { SeenListing } from "./seen-listing.js";
 
 /** Stands between the path and the id of the listing in a page token. No name has a NUL. */
 const BEFORE_ID = "/\0";
 
 export const listFiles =
-  ({ mutations: { volumeName, files: live }, listing }: FileOpsDependencies): FileOpsHandler<"listFiles"> =>
+  ({ mutations: { volumeName, files: live }, listing }: ApiDependencies): Handler<"listFiles"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const directory = canonicalDirectory(request.path);
@@ -25,7 +24,7 @@ export const listFiles =
     const { files, leftOut, next } = rights.mayReadAll(directory)
       ? await listing.page(directory, { recursive, after, count, id })
       : await new SeenListing(listing, live, rights, recursive, id).page(directory, { after, count });
-    return create(ListFilesResponseSchema, {
+    return {
       files: files.map((info) => toFileInfo(volumeName, info)),
       leftOut: leftOut.map(({ directory: path, name, type, problem, isUnreadable = false }) => ({
         directory: path,
@@ -35,7 +34,7 @@ export const listFiles =
         unreadable: isUnreadable,
       })),
       nextPageToken: next ? toListingToken(next, id) : "",
-    });
+    };
   };
 
 /**

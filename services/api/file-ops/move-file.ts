@@ -1,5 +1,3 @@
-import { create } from "@bufbuild/protobuf";
-import { MoveFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError } from "../../errors/index.js";
 import { hasContent } from "../../model/link.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
@@ -7,15 +5,16 @@ import { type FilePath, isBelow } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import { changeOfTree } from "../../trees/expansion.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
-type MoveDependencies = Pick<FileOpsDependencies, "mutations" | "trees" | "outcomes">;
+type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes">;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
-export const moveFile = (dependencies: MoveDependencies): FileOpsHandler<"moveFile"> => {
+export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> => {
   const { mutations } = dependencies;
   return async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
@@ -44,10 +43,10 @@ export const moveFile = (dependencies: MoveDependencies): FileOpsHandler<"moveFi
     const finished = moved ?? (await mutations.finish({ intents, asked }, options, context));
     const receipt = await dependencies.outcomes.withChangesAt(finished.receipt, [source, target]);
     const { record } = receipt;
-    return create(MoveFileResponseSchema, {
+    return {
       result: await mutations.resultOf(target, { ...finished, receipt }, context),
       ...(record && { sourceRevision: toMade(mutations.volumeName, record, source)?.revision }),
-    });
+    };
   };
 };
 

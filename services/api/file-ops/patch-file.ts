@@ -1,22 +1,22 @@
-import { create } from "@bufbuild/protobuf";
-import { type PatchFileRequest, PatchFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { PatchFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Edit } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkPosition, checkSha256, refuse } from "../grpc/fields.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { type Asked, checkDataSize, fromEdit } from "./edits.js";
 
 const EDITS_MAX = 1000;
 
 export const patchFile =
-  ({ mutations }: FileOpsDependencies): FileOpsHandler<"patchFile"> =>
+  ({ mutations }: ApiDependencies): Handler<"patchFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromEdits(request, path);
     const sizeBytes = request.edits.reduce((sum, { data }) => sum + data.length, 0);
     checkDataSize(sizeBytes, "edits", mutations);
     using _held = mutations.hold(sizeBytes, context);
-    return create(PatchFileResponseSchema, { result: await mutations.run({ path, ...asked }, options, context) });
+    return { result: await mutations.run({ path, ...asked }, options, context) };
   };
 
 /** Reads the edits. Throws INVALID_ARGUMENT unless they are sorted and do not overlap. */

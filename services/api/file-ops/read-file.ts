@@ -1,9 +1,10 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { checkPosition, checkVolume } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 import { rangeOf } from "../reading.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 export const readFile =
-  ({ mutations: { volumeName }, reading }: FileOpsDependencies): FileOpsHandler<"readFile"> =>
+  ({ volumeName, reading }: ApiDependencies): Handler<"readFile"> =>
   async (request) => {
     checkVolume(request.volume, volumeName);
     const range = rangeOf(request);

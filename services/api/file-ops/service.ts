@@ -1,10 +1,9 @@
-import type { FileOpsService } from "#gen/file_ops_service_pb.js";
-import type { Handlers } from "../grpc/call.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Services } from "../grpc/services.js";
 import { adoptFile } from "./adopt-file.js";
 import { appendFile } from "./append-file.js";
 import { copyFile } from "./copy-file.js";
 import { deleteFile } from "./delete-file.js";
-import type { FileOpsDependencies } from "./dependencies.js";
 import { executeTransaction } from "./execute-transaction.js";
 import { listFiles } from "./list-files.js";
 import { makeDirectory } from "./make-directory.js";
@@ -19,8 +18,8 @@ import { watchFiles } from "./watch-files.js";
 import { writeFile } from "./write-file.js";
 import { writeFiles } from "./write-files.js";
 
-/** The handlers of FileOpsService: one file each, named after the RPC. */
-export const fileOpsService = (on: FileOpsDependencies): Handlers<typeof FileOpsService> => ({
+/** The handlers of FileOpsService. */
+export const fileOpsService = (on: ApiDependencies): Services["fileOps"] => ({
   statFile: statFile(on),
   listFiles: listFiles(on),
   readFile: readFile(on),

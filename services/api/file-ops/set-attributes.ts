@@ -1,7 +1,7 @@
-import { create } from "@bufbuild/protobuf";
-import { type SetAttributesRequest, SetAttributesResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { SetAttributesRequest } from "#gen/file_ops_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { type Asked, fromEdit } from "./edits.js";
 
 const XATTR_BYTES_MAX = 64 * 1024;
@@ -9,12 +9,12 @@ const XATTR_BYTES_MAX = 64 * 1024;
 const XATTR_NAME_BYTES_MAX = 250;
 
 export const setAttributes =
-  ({ mutations }: FileOpsDependencies): FileOpsHandler<"setAttributes"> =>
+  ({ mutations }: ApiDependencies): Handler<"setAttributes"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromAttributes(request);
     const result = await mutations.run({ path, ...asked }, options, context);
-    return create(SetAttributesResponseSchema, { result });
+    return { result };
   };
 
 /** Reads the attributes to change. Throws INVALID_ARGUMENT when there are none. */

@@ -1,14 +1,13 @@
-import { create } from "@bufbuild/protobuf";
-import { StatFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 export const statFile =
-  ({ mutations: { volumeName, files } }: FileOpsDependencies): FileOpsHandler<"statFile"> =>
+  ({ mutations: { volumeName, files } }: ApiDependencies): Handler<"statFile"> =>
   async ({ volume, path }) => {
     checkVolume(volume, volumeName);
     const info = await files.stat(canonicalDirectory(path));
-    return create(StatFileResponseSchema, { file: toFileInfo(volumeName, info) });
+    return { file: toFileInfo(volumeName, info) };
   };

@@ -1,8 +1,8 @@
-import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import type { ContentChunk, MutationResult } from "#gen/common_pb.js";
-import { type UploadFileRequest, UploadFileResponseSchema, type UploadHeader } from "#gen/file_ops_service_pb.js";
+import type { UploadFileRequest, UploadHeader } from "#gen/file_ops_service_pb.js";
 import { awaitMemory } from "../../access/call-memory.js";
+import type { Config } from "../../config/config.js";
 import {
   AlreadyExistsError,
   ChecksumMismatchError,
@@ -19,12 +19,12 @@ import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import { free, spend } from "../../model/spent-buffers.js";
-import type { Files } from "../../read/query/files.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import {
@@ -40,8 +40,8 @@ import {
 } from "../grpc/fields.js";
 import { toResult } from "../grpc/messages.js";
 import { nextMessage } from "../grpc/next-message.js";
+import type { Handler } from "../grpc/services.js";
 import type { Mutations } from "../mutations.js";
-import type { FileOpsDependencies, FileOpsHandler, UploadCallLimits } from "./dependencies.js";
 import { UploadCheck } from "./upload-check.js";
 import { requireEnd, toExplicitEnd } from "./upload-end.js";
 
@@ -61,9 +61,8 @@ interface UploadRequest {
 export class UploadFile {
   constructor(
     private readonly mutations: Mutations,
-    private readonly files: Files,
     private readonly outcomes: Outcomes,
-    private readonly limits: UploadCallLimits,
+    private readonly limits: Config,
   ) {}
 
   async run(requests: AsyncIterable<UploadFileRequest>, context: CallContext) {
@@ -80,7 +79,7 @@ export class UploadFile {
     using _drawn = await awaitMemory(context.rights.permit(context.caller), "uploads", bufferedBytes, context.signal);
     const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
     const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
-    return create(UploadFileResponseSchema, { result });
+    return { result };
   }
 
   private checkHeader(header: UploadHeader): FilePath {
@@ -209,7 +208,7 @@ export class UploadFile {
     const { etag, ifRevision } = options.precondition;
     if (etag === undefined && ifRevision === undefined) return undefined;
     try {
-      checkCondition({ path, precondition: options.precondition }, await this.files.peek(path));
+      checkCondition({ path, precondition: options.precondition }, await this.mutations.files.peek(path));
       return undefined;
     } catch (error) {
       if (error instanceof PreconditionFailedError || error instanceof AlreadyExistsError) return error;
@@ -300,7 +299,7 @@ function fail(error: Error): never {
   throw error;
 }
 
-export const uploadFile = ({ mutations, outcomes, limits }: FileOpsDependencies): FileOpsHandler<"uploadFile"> => {
-  const uploads = new UploadFile(mutations, mutations.files, outcomes, limits);
+export const uploadFile = ({ mutations, outcomes, limits }: ApiDependencies): Handler<"uploadFile"> => {
+  const uploads = new UploadFile(mutations, outcomes, limits);
   return (requests, context) => uploads.run(requests, context);
 };

@@ -3,13 +3,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { fromResumeToken, toResumeToken } from "../../read/watch/token.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
-export const watchFiles = ({ mutations: { volumeName }, watches }: FileOpsDependencies): FileOpsHandler<"watchFiles"> =>
+export const watchFiles = ({ volumeName, watches }: ApiDependencies): Handler<"watchFiles"> =>
   async function* (request, { signal, rights }) {
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);

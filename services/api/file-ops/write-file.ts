@@ -1,17 +1,14 @@
 import { createHash } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
-import { WriteFileResponseSchema } from "#gen/file_ops_service_pb.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkMode, checkSha256, checkUpdateTime, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { checkMode, checkSha256, checkUpdateTime, refuse } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
+import { fromEdit } from "./edits.js";
 
 /** Writes a file. Large contents go through `uploads/` like those of UploadFile, so that they do not stay in memory. */
 export const writeFile =
-  ({ mutations }: Pick<FileOpsDependencies, "mutations">): FileOpsHandler<"writeFile"> =>
+  ({ mutations }: Pick<ApiDependencies, "mutations">): Handler<"writeFile"> =>
   async (request, context) => {
-    checkVolume(request.volume, mutations.volumeName);
-    const path = canonicalPath(request.path);
-    const options = fromOptions(request.options, mutations.limits);
+    const { path, options } = fromEdit(request, mutations);
     const mode = checkMode(request.mode);
     const mtimeNs = checkUpdateTime(request.updateTime);
     const { writeBytesMax } = mutations.limits;
@@ -27,12 +24,12 @@ export const writeFile =
       checkSha256(request.sha256, sha256, path);
       const source = { from: "bytes" as const, bytes: request.data, sha256 };
       const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs, hasDigest }, options, context);
-      return create(WriteFileResponseSchema, { result });
+      return { result };
     }
     await using upload = mutations.uploads.begin();
     await upload.write(request.data);
     const source = await upload.finish();
     checkSha256(request.sha256, source.sha256, path);
     const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs, hasDigest }, options, context);
-    return create(WriteFileResponseSchema, { result });
+    return { result };
   };

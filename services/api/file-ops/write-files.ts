@@ -6,11 +6,13 @@ import {
   type WriteFilesResponse,
   WriteFilesResponseSchema,
 } from "#gen/file_ops_service_pb.js";
+import type { Config } from "../../config/config.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { refuse } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 import { shownError, withoutUnread } from "../grpc/shown.js";
 import { toSafeOperationError, toStatus } from "../grpc/status.js";
-import type { FileOpsDependencies, FileOpsHandler, WriteFilesLimits } from "./dependencies.js";
 import { writeFile } from "./write-file.js";
 
 /** So many answers fit into a message even with the longest paths and the most extended attributes. */
@@ -31,8 +33,8 @@ const shortened = ({ file, replayed, validatedOnly }: MutationResult) => ({
 /** Many independent writes on one stream, a bounded number at a time, each answered as it commits. */
 export class WriteFiles {
   constructor(
-    private readonly write: FileOpsHandler<"writeFile">,
-    private readonly limits: WriteFilesLimits,
+    private readonly write: Handler<"writeFile">,
+    private readonly limits: Config,
     /** Aborted when this replica gives up the changes that have not reached the journal. */
     private readonly aborting: AbortSignal,
   ) {}
@@ -140,7 +142,7 @@ export class WriteFiles {
   }
 }
 
-export const writeFiles = (on: FileOpsDependencies): FileOpsHandler<"writeFiles"> => {
+export const writeFiles = (on: ApiDependencies): Handler<"writeFiles"> => {
   const writes = new WriteFiles(writeFile(on), on.limits, on.aborting);
   return (requests, context) => writes.run(requests, context);
 };

@@ -56,10 +56,10 @@ export interface CallContext {
 
 /** The handlers of a service, by its methods' names. What is missing answers UNIMPLEMENTED. */
 export type Handlers<S extends DescService> = {
-  readonly [K in keyof S["method"]]?: Handler<S["method"][K]>;
+  readonly [K in keyof S["method"]]?: MethodHandler<S["method"][K]>;
 };
 
-type Handler<M extends DescMethod> = M["methodKind"] extends "unary"
+type MethodHandler<M extends DescMethod> = M["methodKind"] extends "unary"
   ? (request: Request<M>, context: CallContext) => Promise<Reply<M>>
   : M["methodKind"] extends "server_streaming"
     ? (request: Request<M>, context: CallContext) => Several<Reply<M>> | Promise<Several<Reply<M>>>

@@ -2,17 +2,18 @@ import { create } from "@bufbuild/protobuf";
 import { type DiffEntry, DiffEntrySchema, DiffKind } from "#gen/history_service_pb.js";
 import { Patch } from "../../past/patch.js";
 import { type Difference, TreeDiff } from "../../past/tree-diff.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
+import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
 import { sentenceOf, toListed } from "./messages.js";
 
 /** A message is sent once it has this much of the patch. One piece more has at most a megabyte. */
 const DATA_BYTES = 256 * 1024;
 
-export const diffTree = (dependencies: HistoryDependencies): HistoryHandler<"diffTree"> =>
+export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
   async function* (request, context) {
     const { volumeName, past } = dependencies;
     checkVolume(request.volume, volumeName);

@@ -1,14 +1,15 @@
 import { drawFor } from "../../access/call-memory.js";
 import { batchesOf } from "../../model/each.js";
 import { type Row, TreeUsage } from "../../past/tree-usage.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 /** So many rows fit into a message, also with the longest paths. */
 const ROWS = 500;
 
-export const getUsage = ({ volumeName, past }: HistoryDependencies): HistoryHandler<"getUsage"> =>
+export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsage"> =>
   async function* (request, context) {
     checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);

@@ -7,19 +7,20 @@ import { type FilePath, problemOfPath } from "../../model/path.js";
 import { DeletedPaths } from "../../past/deleted.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import type { EntryType } from "../../volume/volume.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
+import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
 import { checkPlace, fromToken, PAGE_MS_MAX, refuseToken, toToken } from "./page.js";
 
 /** The id of the listing, and the last path that was looked at. */
 const TOKEN = /^([\w-]{16}) (.+)$/s;
 
 export const listDeleted =
-  ({ volumeName, past, history }: HistoryDependencies): HistoryHandler<"listDeleted"> =>
+  ({ volumeName, past, history }: ApiDependencies): Handler<"listDeleted"> =>
   async (request, context) => {
     checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);

@@ -5,13 +5,14 @@ import { KindCountSchema, type LoggedOperation, LoggedOperationSchema } from "#g
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { Receipts } from "../../past/receipts.js";
 import { type Logged, TreeLog } from "../../past/tree-log.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
+import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
 import { fromToken, refuseToken, toToken } from "./page.js";
 
 /** The time and the id of the last operation. */
@@ -19,7 +20,7 @@ const TOKEN = /^(-?\d{1,16}) (\S*)$/;
 const DAMAGED =
   "A part of the store is damaged, so operations may be missing here. Have an administrator run `safefile verify`.";
 
-export function listOperations({ volumeName, past, history }: HistoryDependencies): HistoryHandler<"listOperations"> {
+export function listOperations({ volumeName, past, history }: ApiDependencies): Handler<"listOperations"> {
   const receipts = new Receipts(past.archive);
   return async (request, context) => {
     checkVolume(request.volume, volumeName);

@@ -6,11 +6,12 @@ import { PastListing, type Position } from "../../past/past-listing.js";
 import { isEntry } from "../../past/state.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import type { Point } from "../../read/query/timeline.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { sentenceOf, toListed } from "./messages.js";
 import { checkPlace, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 import { requiredPoint } from "./stat-past.js";
@@ -23,7 +24,7 @@ const UNCAPTURED = "The snapshot has not captured it, so it may lack what other 
 const NOTES_MAX = 20;
 
 export const listPast =
-  (dependencies: HistoryDependencies): HistoryHandler<"listPast"> =>
+  (dependencies: ApiDependencies): Handler<"listPast"> =>
   async (request, context) => {
     const { volumeName, past } = dependencies;
     checkVolume(request.volume, volumeName);
@@ -88,7 +89,7 @@ export const listPast =
 
 /** The time of an operation takes a look at each of its paths, so later pages have it from their tokens. */
 async function pointOf(
-  on: HistoryDependencies,
+  on: ApiDependencies,
   path: FilePath | "",
   wanted: ListPastRequest["point"],
   rights: Rights,

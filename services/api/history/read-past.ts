@@ -1,12 +1,13 @@
 import { PathNotPlainError } from "../../errors/index.js";
 import { OvertakenReadError } from "../../past/errors.js";
 import { sideOf } from "../../past/side.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 import { rangeOf } from "../reading.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
 import { entryAt } from "./stat-past.js";
 
-export const readPast = (dependencies: HistoryDependencies): HistoryHandler<"readPast"> =>
+export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>
   async function* (request, context) {
     const { volumeName, reading, past } = dependencies;
     checkVolume(request.volume, volumeName);

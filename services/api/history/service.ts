@@ -1,6 +1,5 @@
-import type { HistoryService } from "#gen/history_service_pb.js";
-import type { Handlers } from "../grpc/call.js";
-import type { HistoryDependencies } from "./dependencies.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Services } from "../grpc/services.js";
 import { diffTree } from "./diff-tree.js";
 import { getUsage } from "./get-usage.js";
 import { listDeleted } from "./list-deleted.js";
@@ -9,8 +8,8 @@ import { listPast } from "./list-past.js";
 import { readPast } from "./read-past.js";
 import { statPast } from "./stat-past.js";
 
-/** The handlers of HistoryService: one file each, named after the RPC. */
-export const historyService = (on: HistoryDependencies): Handlers<typeof HistoryService> => ({
+/** The handlers of HistoryService. */
+export const historyService = (on: ApiDependencies): Services["history"] => ({
   statPast: statPast(on),
   listPast: listPast(on),
   readPast: readPast(on),

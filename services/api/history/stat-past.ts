@@ -8,17 +8,18 @@ import { type Entry, isEntry } from "../../past/state.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Rights } from "../grpc/rights.js";
-import type { HistoryDependencies, HistoryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toListed } from "./messages.js";
 
 type Context = Reader & { readonly rights: Rights };
 
 export const statPast =
-  (dependencies: HistoryDependencies): HistoryHandler<"statPast"> =>
+  (dependencies: ApiDependencies): Handler<"statPast"> =>
   async (request, context) => {
     const { volumeName, past } = dependencies;
     checkVolume(request.volume, volumeName);
@@ -29,7 +30,7 @@ export const statPast =
   };
 
 export async function requiredPoint(
-  on: HistoryDependencies,
+  on: ApiDependencies,
   path: FilePath | "",
   point: Point | undefined,
   rights: Rights,
@@ -39,7 +40,7 @@ export async function requiredPoint(
 
 /** What `path` held. Throws for nothing, and when history does not know. */
 export async function entryAt(
-  on: HistoryDependencies,
+  on: ApiDependencies,
   path: FilePath | "",
   wanted: Point | undefined,
   context: Context,

@@ -1,18 +1,17 @@
 import { createHash, randomUUID } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
-import { AcquireLockResponseSchema } from "#gen/lock_service_pb.js";
 import { pathOf } from "../../locks/client-locks/client-locks.js";
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkLabels, checkLockWait, checkPriority, checkRequestId, checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { checkName, fromTargets, fromTtl, toHeldLock } from "./messages.js";
 
 const NAME_LENGTH_MAX = 128;
 
 export const acquireLock =
-  ({ volumeName, limits, locks, gate }: LocksDependencies): LocksHandler<"acquireLock"> =>
+  ({ volumeName, limits, clientLocks, replica }: ApiDependencies): Handler<"acquireLock"> =>
   async (request, { caller, rights, signal, traceId, facts }) => {
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);
@@ -23,14 +22,14 @@ export const acquireLock =
     const name = checkName(request.ownerName, NAME_LENGTH_MAX, "owner_name");
     const session = checkName(request.session, NAME_LENGTH_MAX, "session");
     const labels = checkLabels(request.labels, "labels");
-    const refusal = gate.refusal();
+    const refusal = replica.refusal();
     if (refusal) throw refusal;
     const requestId = given || randomUUID();
     facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
     const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
     const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
-      locks.acquire(
+      clientLocks.acquire(
         {
           ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
           requestSha256: createHash("sha256").update(essence).digest("hex"),
@@ -40,10 +39,10 @@ export const acquireLock =
         rights.permit(caller),
       ),
     );
-    return create(AcquireLockResponseSchema, {
+    return {
       lock: toHeldLock(volumeName, lock),
       waited: toDuration(waitedMs),
       requestId,
       traceId,
-    });
+    };
   };

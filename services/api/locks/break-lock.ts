@@ -1,16 +1,15 @@
 import { randomUUID } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
 import { Outcome } from "#gen/common_pb.js";
-import { BreakLockResponseSchema } from "#gen/lock_service_pb.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkLockId, checkRequestId, refuse } from "../grpc/fields.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { checkName, toLock } from "./messages.js";
 
 const REASON_LENGTH_MAX = 512;
 
 export const breakLock =
-  ({ volumeName, breaking, onBroken }: LocksDependencies): LocksHandler<"breakLock"> =>
+  ({ volumeName, breaking, onBroken }: ApiDependencies): Handler<"breakLock"> =>
   async (request, { traceId, facts }) => {
     const lockId = checkLockId(request.lockId);
     const reason = checkName(request.reason, REASON_LENGTH_MAX, "reason");
@@ -22,9 +21,9 @@ export const breakLock =
     });
     if (!broken.isRepeated) await onBroken(broken, traceId);
     const { line, record, outcome } = broken;
-    return create(BreakLockResponseSchema, {
+    return {
       lock: toLock(volumeName, line, record),
       ...(outcome && { outcome: Outcome[outcome] }),
       requestId,
-    });
+    };
   };

@@ -1,7 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import {
-  GetWaitGraphResponseSchema,
   WaitCycleSchema,
   type WaitEdge,
   WaitEdgeSchema,
@@ -11,18 +10,19 @@ import {
 import { everyone } from "../../locks/client-locks/seen.js";
 import type { Edge, Party } from "../../locks/deadlocks/cycles.js";
 import { type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { checkVolume } from "../grpc/fields.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toOwner, toTarget } from "./messages.js";
 import { seenRows } from "./seen.js";
 
 export const getWaitGraph =
-  ({ volumeName, leases }: LocksDependencies): LocksHandler<"getWaitGraph"> =>
+  ({ volumeName, leases }: ApiDependencies): Handler<"getWaitGraph"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const graph = toGraph(waitGraph(seenRows(await everyone(leases.quorum), rights)));
-    return create(GetWaitGraphResponseSchema, { ...graph, snapshotTime: timestampFromMs(Date.now()) });
+    return { ...graph, snapshotTime: timestampFromMs(Date.now()) };
   };
 
 /**

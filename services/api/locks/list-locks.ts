@@ -1,16 +1,15 @@
-import { create } from "@bufbuild/protobuf";
-import { ListLocksResponseSchema, type LockEntry, LockEntrySchema, LockWaiterSchema } from "#gen/lock_service_pb.js";
+import { type LockEntry, LockEntrySchema, LockWaiterSchema } from "#gen/lock_service_pb.js";
 import { comparePlaces, type Listed, listing, placeOf } from "../../locks/client-locks/listing.js";
 import { everyone } from "../../locks/client-locks/seen.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
-import { toLock, toWaiter } from "./messages.js";
+import type { Handler } from "../grpc/services.js";
+import { isWanted, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRows } from "./seen.js";
-import { isWanted } from "./wanted.js";
 
 const WAITERS_MAX = 100;
 /** Limit for the waiters of one lock. Together with the lock's own paths they fit into one answer. */
@@ -19,7 +18,7 @@ const WAITERS_BYTES_MAX = 1024 * 1024;
 const RECORDS_PARALLEL = 16;
 
 export const listLocks =
-  (on: LocksDependencies): LocksHandler<"listLocks"> =>
+  (on: ApiDependencies): Handler<"listLocks"> =>
   async (request, { rights }) => {
     const { volumeName, leases } = on;
     checkVolume(request.volume, volumeName);
@@ -33,15 +32,15 @@ export const listLocks =
     );
     const locks = await pageOf(all.slice(0, size), on, rights);
     const last = all[locks.length - 1];
-    return create(ListLocksResponseSchema, {
+    return {
       locks,
       nextPageToken:
         last && all.length > locks.length ? toPageToken(JSON.stringify([filter, ...placeOf(last.line)])) : "",
-    });
+    };
   };
 
 /** The first of `all`, as many as fit into one answer. */
-async function pageOf(all: readonly Listed[], on: LocksDependencies, rights: Rights): Promise<LockEntry[]> {
+async function pageOf(all: readonly Listed[], on: ApiDependencies, rights: Rights): Promise<LockEntry[]> {
   const room = new Room();
   const locks: LockEntry[] = [];
   for (let at = 0; locks.length === at && at < all.length; at += RECORDS_PARALLEL) {
@@ -53,11 +52,11 @@ async function pageOf(all: readonly Listed[], on: LocksDependencies, rights: Rig
 
 async function entryOf(
   { line, waiters, operation }: Listed,
-  { volumeName, records }: LocksDependencies,
+  { volumeName, clientLocks }: ApiDependencies,
   rights: Rights,
 ) {
   const { id, owner } = line.entry;
-  const record = owner.isClientLock ? seenRecord(await records.recordOf(id), rights) : undefined;
+  const record = owner.isClientLock ? seenRecord(await clientLocks.records.recordOf(id), rights) : undefined;
   return {
     lock: toLock(volumeName, line, record, { operation, waiters: waiters.length }),
     waiters: fitting(

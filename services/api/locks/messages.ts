@@ -142,5 +142,10 @@ export const toWaiter = (volume: string, { entry }: LockRow, position: number): 
   });
 
 /** Whether a target covers, or lies at or below, `path`. */
-export const touches = (targets: readonly Target[], path: FilePath | ""): boolean =>
+const touches = (targets: readonly Target[], path: FilePath | ""): boolean =>
   targets.some(({ path: theirs, scope }) => isWithin(theirs, path) || (scope === "subtree" && isWithin(path, theirs)));
+
+/** Whether a listing or a watch of `path` includes this lock. */
+export function isWanted({ entry }: LockRow, path: FilePath | "", clientLocksOnly: boolean): boolean {
+  return touches(entry.targets, path) && (entry.owner.isClientLock || !clientLocksOnly);
+}

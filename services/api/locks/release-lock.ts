@@ -1,17 +1,16 @@
-import { create } from "@bufbuild/protobuf";
-import { ReleaseLockResponseSchema } from "#gen/lock_service_pb.js";
 import { acrossMove } from "../../redis/moves.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkLockId } from "../grpc/fields.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { ownLock } from "./own-lock.js";
 
 export const releaseLock =
-  ({ limits, locks, records }: LocksDependencies): LocksHandler<"releaseLock"> =>
+  ({ limits, clientLocks }: ApiDependencies): Handler<"releaseLock"> =>
   async (request, context) => {
     const lockId = checkLockId(request.lockId);
-    if (context.audit) await ownLock(records, lockId, context);
+    if (context.audit) await ownLock(clientLocks.records, lockId, context);
     const released = await acrossMove(limits.lockWaitMs, context.signal, () =>
-      locks.release(lockId, context.caller.identity),
+      clientLocks.release(lockId, context.caller.identity),
     );
-    return create(ReleaseLockResponseSchema, { released });
+    return { released };
   };

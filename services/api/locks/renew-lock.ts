@@ -1,10 +1,9 @@
-import { create } from "@bufbuild/protobuf";
-import { RenewLockResponseSchema } from "#gen/lock_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import type { Target } from "../../locks/leases/target.js";
 import { acrossMove } from "../../redis/moves.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkLockId } from "../grpc/fields.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { fromTtl, toHeldLock } from "./messages.js";
 import { ownLock } from "./own-lock.js";
 
@@ -16,15 +15,15 @@ const needOf = ({ path, scope }: Target): Need => ({
 });
 
 export const renewLock =
-  ({ volumeName, limits, locks, records }: LocksDependencies): LocksHandler<"renewLock"> =>
+  ({ volumeName, limits, clientLocks }: ApiDependencies): Handler<"renewLock"> =>
   async (request, context) => {
     const lockId = checkLockId(request.lockId);
     const ttlMs = fromTtl(request.ttl, limits);
-    const own = await ownLock(records, lockId, context);
+    const own = await ownLock(clientLocks.records, lockId, context);
     // Otherwise a caller that has lost the right could keep others out for ever.
     if (own) context.rights.admitNeeds(own.entry.targets.map(needOf), own.labels);
     const lock = await acrossMove(limits.lockWaitMs, context.signal, () =>
-      locks.renew(lockId, ttlMs, context.caller.identity),
+      clientLocks.renew(lockId, ttlMs, context.caller.identity),
     );
-    return create(RenewLockResponseSchema, { lock: toHeldLock(volumeName, lock) });
+    return { lock: toHeldLock(volumeName, lock) };
   };

@@ -1,17 +1,16 @@
-import type { LockService } from "#gen/lock_service_pb.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
-import type { Handlers } from "../grpc/call.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Services } from "../grpc/services.js";
 import { acquireLock } from "./acquire-lock.js";
 import { breakLock } from "./break-lock.js";
-import type { LocksDependencies } from "./dependencies.js";
 import { getWaitGraph } from "./get-wait-graph.js";
 import { listLocks } from "./list-locks.js";
 import { releaseLock } from "./release-lock.js";
 import { renewLock } from "./renew-lock.js";
 import { watchLocks } from "./watch-locks.js";
 
-/** The handlers of LockService: one file each, named after the RPC. */
-export const lockService = (on: LocksDependencies): Handlers<typeof LockService> => ({
+/** The handlers of LockService. */
+export const lockService = (on: ApiDependencies): Services["locks"] => ({
   acquireLock: unchanged(acquireLock(on)),
   renewLock: unchanged(renewLock(on)),
   releaseLock: unchanged(releaseLock(on)),

@@ -3,14 +3,14 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { LockEventKind, WatchLocksResponseSchema } from "#gen/lock_service_pb.js";
 import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
 import type { LockRow } from "../../locks/leases/server.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { LocksDependencies, LocksHandler } from "./dependencies.js";
-import { toLock, toWaiter } from "./messages.js";
+import type { Handler } from "../grpc/services.js";
+import { isWanted, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRow } from "./seen.js";
-import { isWanted } from "./wanted.js";
 
-export const watchLocks = ({ volumeName, feed }: LocksDependencies): LocksHandler<"watchLocks"> =>
+export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"watchLocks"> =>
   async function* (request, { signal, rights }) {
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
@@ -20,7 +20,7 @@ export const watchLocks = ({ volumeName, feed }: LocksDependencies): LocksHandle
       const seen = seenRow(line, rights);
       return seen !== undefined && isWanted(seen, path, clientLocksOnly);
     };
-    for await (const event of feed.watch(resumeToken !== "", signal, isTold)) {
+    for await (const event of lockFeed.watch(resumeToken !== "", signal, isTold)) {
       const { line, record } = event;
       const seen = line && seenRow(line, rights);
       // The rights may have changed since the event was chosen.

@@ -1,19 +1,20 @@
 import { randomUUID } from "node:crypto";
 import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { PathNotFoundError } from "../../errors/index.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { changedPolicies, fromPolicies, refuseGlob, toRanges } from "./retention-policies.js";
 
 export const applyRetention =
-  ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"applyRetention"> =>
+  ({ volumeName, history, restores }: ApiDependencies): Handler<"applyRetention"> =>
   async (request, { signal, rights }) => {
     const startMs = performance.now();
     const { dryRun, trustClock } = request;
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     const requestId = checkRequestId(request.requestId, "request_id") || randomUUID();
     if (trustClock && path !== "") refuse("trust_clock", "holds for the whole volume, so path must be empty");

@@ -6,10 +6,11 @@ import { sameTarget } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
 import { Diffs, SIDE_BYTES_MAX } from "../../read/diff/diffs.js";
 import { digestOf, readHandle } from "../../storage/objects/store.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { markPinned } from "./pins.js";
 
 const CONTEXT_LINES = 3;
@@ -30,7 +31,7 @@ interface Side {
   };
 }
 
-export function diffRevisions(dependencies: RecoveryDependencies): RecoveryHandler<"diffRevisions"> {
+export function diffRevisions(dependencies: ApiDependencies): Handler<"diffRevisions"> {
   const { mutations, revisions } = dependencies;
   const diffs = new Diffs();
   return async (request, { caller, rights, signal }) => {
@@ -70,7 +71,7 @@ export function diffRevisions(dependencies: RecoveryDependencies): RecoveryHandl
   };
 }
 
-async function stored({ revisions, reading }: RecoveryDependencies, path: FilePath, number: number): Promise<Side> {
+async function stored({ revisions, reading }: ApiDependencies, path: FilePath, number: number): Promise<Side> {
   const revision = await revisions.find(path, number);
   const { content } = revision;
   if (!content || content.link) return { revision, link: content?.link };
@@ -81,7 +82,7 @@ async function stored({ revisions, reading }: RecoveryDependencies, path: FilePa
   return { revision, file: { sizeBytes: content.sizeBytes, sha256: async () => content.sha256, chunks } };
 }
 
-async function live(dependencies: RecoveryDependencies, path: FilePath, held: AsyncDisposableStack): Promise<Side> {
+async function live(dependencies: ApiDependencies, path: FilePath, held: AsyncDisposableStack): Promise<Side> {
   const found = await dependencies.mutations.files.peek(path);
   if (found?.link) return found.revision > 0 ? await stored(dependencies, path, found.revision) : { link: found.link };
   const opened = await dependencies.mutations.files.open(path).catch((error: unknown) => {

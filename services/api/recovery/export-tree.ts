@@ -2,13 +2,14 @@ import type { Point } from "#gen/common_pb.js";
 import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { drawFor } from "../../access/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { checkGlobs } from "./start-restore.js";
 
-export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<"exportTree"> {
+export function exportTree(dependencies: ApiDependencies): Handler<"exportTree"> {
   const { mutations, exports, reading, history, incarnation } = dependencies;
   return async function* (request, { signal, rights, caller }) {
     checkVolume(request.volume, mutations.volumeName);

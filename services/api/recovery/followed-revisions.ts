@@ -1,16 +1,15 @@
-import { create } from "@bufbuild/protobuf";
 import { z } from "zod";
 import { type Revision, RevisionSchema } from "#gen/common_pb.js";
-import { type ListRevisionsRequest, ListRevisionsResponseSchema } from "#gen/recovery_service_pb.js";
+import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { FollowedLog, STRANDS_MAX, type Strand } from "../../read/query/followed-log.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, fitting, Room } from "../grpc/answer-size.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPageSize, refuse } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
-import type { RecoveryDependencies } from "./dependencies.js";
 import { markPinned } from "./pins.js";
 
 const isPath = (path: unknown): boolean =>
@@ -23,7 +22,7 @@ const Strands = z
 
 /** One page of ListRevisions with `follow`. */
 export async function followedRevisions(
-  { mutations, revisions: history, moveEnds, history: store }: RecoveryDependencies,
+  { mutations, revisions: history, moveEnds, history: store }: ApiDependencies,
   request: ListRevisionsRequest,
   rights: Rights,
 ) {
@@ -43,7 +42,7 @@ export async function followedRevisions(
   }
   await markPinned(store, revisions);
   const nextPageToken = next ? toPageToken(JSON.stringify(log.strands)) : "";
-  return create(ListRevisionsResponseSchema, { revisions, nextPageToken, followed: !log.isTruncated });
+  return { revisions, nextPageToken, followed: !log.isTruncated };
 }
 
 function strandsOf(token: string): Strand[] {

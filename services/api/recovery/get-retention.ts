@@ -1,10 +1,11 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toPolicies } from "./retention-policies.js";
 
 export const getRetention =
-  ({ mutations, history }: RecoveryDependencies): RecoveryHandler<"getRetention"> =>
+  ({ volumeName, history }: ApiDependencies): Handler<"getRetention"> =>
   async (request) => {
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     return { policies: toPolicies(await history.policies()) };
   };

@@ -1,11 +1,12 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { markPinned } from "./pins.js";
 
 export const getRevision =
-  ({ mutations: { volumeName }, revisions, history, moveEnds }: RecoveryDependencies): RecoveryHandler<"getRevision"> =>
+  ({ volumeName, revisions, history, moveEnds }: ApiDependencies): Handler<"getRevision"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const info = await revisions.find(canonicalPath(request.path), checkPosition(request.revision, "revision"));

@@ -4,15 +4,16 @@ import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
 import { drawFor } from "../../access/call-memory.js";
 import { ChecksumMismatchError } from "../../errors/index.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
 import { nextMessage } from "../grpc/next-message.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toRestore } from "./messages.js";
 import { readLockId, readOverwrite } from "./start-restore.js";
 
-export function importTree(dependencies: RecoveryDependencies): RecoveryHandler<"importTree"> {
+export function importTree(dependencies: ApiDependencies): Handler<"importTree"> {
   return async (requests, context) => {
     const stream = new ImportStream(requests[Symbol.asyncIterator](), dependencies.limits.uploadIdleMs);
     return await start(dependencies, await stream.header(), stream, context);
@@ -20,7 +21,7 @@ export function importTree(dependencies: RecoveryDependencies): RecoveryHandler<
 }
 
 async function start(
-  { mutations, imports, restores }: RecoveryDependencies,
+  { mutations, imports, restores }: ApiDependencies,
   header: ImportHeader,
   stream: ImportStream,
   context: CallContext,

@@ -1,19 +1,18 @@
-import { create } from "@bufbuild/protobuf";
 import { IncidentSchema } from "#gen/common_pb.js";
-import { ListIncidentsResponseSchema } from "#gen/recovery_service_pb.js";
 import { isOfOnePath, withoutMore } from "../../monitoring/incidents/incident.js";
 import { order } from "../../monitoring/incidents/ledger.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 /** Form of a page token: the filter, then time and id of the last incident of the page. */
 const PAGE = /^[01] \d{16}\.[0-9A-Z]{26}$/;
 
 export const listIncidents =
-  ({ mutations: { volumeName }, incidents }: RecoveryDependencies): RecoveryHandler<"listIncidents"> =>
+  ({ volumeName, incidents }: ApiDependencies): Handler<"listIncidents"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const size = checkPageSize(request.pageSize);
@@ -35,8 +34,8 @@ export const listIncidents =
         .map(({ incident }) => toIncident(volumeName, isAdministrator ? incident : withoutMore(incident))),
     );
     const last = all[messages.length - 1];
-    return create(ListIncidentsResponseSchema, {
+    return {
       incidents: messages,
       nextPageToken: last && all.length > messages.length ? toPageToken(`${filter} ${order(last)}`) : "",
-    });
+    };
   };

@@ -1,15 +1,15 @@
-import { create } from "@bufbuild/protobuf";
 import { type Revision, RevisionSchema } from "#gen/common_pb.js";
-import { type ListRevisionsRequest, ListRevisionsResponseSchema } from "#gen/recovery_service_pb.js";
+import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
 import { eachOf } from "../../model/each.js";
 import { revisionsOf } from "../../read/query/revisions.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { followedRevisions } from "./followed-revisions.js";
 import { markPinned } from "./pins.js";
 
@@ -17,7 +17,7 @@ import { markPinned } from "./pins.js";
 const READ_PARALLEL = 16;
 
 export const listRevisions =
-  (dependencies: RecoveryDependencies): RecoveryHandler<"listRevisions"> =>
+  (dependencies: ApiDependencies): Handler<"listRevisions"> =>
   async (request, { rights }) => {
     const { mutations, revisions: history, moveEnds } = dependencies;
     checkVolume(request.volume, mutations.volumeName);
@@ -43,14 +43,14 @@ export const listRevisions =
       history.hasOlder(path, Number(last)),
       markPinned(dependencies.history, revisions),
     ]);
-    return create(ListRevisionsResponseSchema, {
+    return {
       revisions,
       nextPageToken: hasOlder ? toPageToken(String(last)) : "",
-    });
+    };
   };
 
 /** One page with the newest revision of each path of a tree. Its token is the last path that it covers. */
-async function newestOfTree(dependencies: RecoveryDependencies, request: ListRevisionsRequest, rights: Rights) {
+async function newestOfTree(dependencies: ApiDependencies, request: ListRevisionsRequest, rights: Rights) {
   const { mutations, revisions: history, restores } = dependencies;
   const size = checkPageSize(request.pageSize);
   const paths = await restores.managed.page(canonicalDirectory(request.path), fromPageToken(request.pageToken), size);
@@ -64,5 +64,5 @@ async function newestOfTree(dependencies: RecoveryDependencies, request: ListRev
   const revisions = fitting(RevisionSchema, newest);
   await markPinned(dependencies.history, revisions);
   const last = revisions.length < newest.length ? revisions.at(-1)?.path : paths[size - 1];
-  return create(ListRevisionsResponseSchema, { revisions, nextPageToken: toPageToken(last ?? "") });
+  return { revisions, nextPageToken: toPageToken(last ?? "") };
 }

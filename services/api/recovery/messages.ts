@@ -1,5 +1,5 @@
 import { create, fromJson, type JsonValue } from "@bufbuild/protobuf";
-import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "#gen/recovery_service_pb.js";
 import {
   RestoreAction,
@@ -9,24 +9,12 @@ import {
   RestoreState,
   StartRestoreRequestSchema,
 } from "#gen/recovery_service_pb.js";
-import type { MayFollow } from "../../jobs/jobs.js";
 import type { Job, JobView, RestoreProgress } from "../../restore/job.js";
 import type { Restores } from "../../restore/restores.js";
-import { errorOf, type RestoreItem, type StoredError } from "../../restore/step.js";
-import type { CallContext } from "../grpc/call.js";
+import type { RestoreItem } from "../../restore/step.js";
 import { TYPES } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
-import { shownStored } from "../grpc/shown.js";
-import { toStatus } from "../grpc/status.js";
-
-/** A job is known to the caller that started it, and to the administrators that policies name. */
-export const followedBy =
-  ({ caller, rights, audit }: Pick<CallContext, "caller" | "rights" | "audit">): MayFollow =>
-  ({ identity }) => {
-    const mayFollow = identity === caller.identity || (rights.isLimited && rights.mayAdminister());
-    if (!mayFollow) audit?.conceals();
-    return mayFollow;
-  };
+import { toJobFields, toShownError } from "../jobs.js";
 
 export const askedOf = ({ asked }: Job): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
@@ -41,17 +29,9 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
     failures: (await restores.failures(view))
       .filter(({ path }) => rights.mayRead(path))
       .map((item) => toItem(item, rights)),
-    createTime: timestampFromMs(job.createTimeMs),
-    ...(status.endTimeMs !== undefined && { endTime: timestampFromMs(status.endTimeMs) }),
-    ...(status.error && { error: toShown(status.error, rights) }),
-    incarnation: status.runner,
-    traceId: job.traceId,
-    identity: job.request.identity,
-    takeovers: status.takeovers,
+    ...toJobFields(view, rights),
   });
 }
-
-const toShown = (error: StoredError, rights: Rights) => toStatus(shownStored(errorOf(error), rights));
 
 export const toProgress = (progress: RestoreProgress, rights: Rights): v1.RestoreProgress =>
   create(RestoreProgressSchema, {
@@ -83,5 +63,5 @@ export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
     sizeBytes: BigInt(item.sizeBytes),
     type: TYPES[item.type],
     note: item.note ?? "",
-    ...(item.error ? { error: toShown(item.error, rights) } : {}),
+    ...(item.error ? { error: toShownError(item.error, rights) } : {}),
   });

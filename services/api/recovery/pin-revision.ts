@@ -1,11 +1,12 @@
 import { randomUUID } from "node:crypto";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 export const pinRevision =
-  ({ mutations, revisions, history, incarnation }: RecoveryDependencies): RecoveryHandler<"pinRevision"> =>
+  ({ mutations, revisions, history, incarnation }: ApiDependencies): Handler<"pinRevision"> =>
   async (request, { caller, traceId, rights }) => {
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);

@@ -1,19 +1,20 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { BackupVersionError, PathNotFoundError } from "../../errors/index.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toRanges } from "./retention-policies.js";
 
 const UNREACHED_MAX = 100;
 
 export const purgeRevisions =
-  ({ mutations, history, restores, revisions, mirror }: RecoveryDependencies): RecoveryHandler<"purgeRevisions"> =>
+  ({ volumeName, history, restores, revisions, mirror }: ApiDependencies): Handler<"purgeRevisions"> =>
   async (request, { signal, rights }) => {
     const { recursive: isRecursive, dryRun } = request;
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const path = canonicalPath(request.path);
     const revision = checkPosition(request.revision, "revision");
     if (revision > 0 && isRecursive) refuse("revision", "is not allowed with recursive");

@@ -1,20 +1,19 @@
-import { create } from "@bufbuild/protobuf";
-import { RebuildIndexResponseSchema } from "#gen/recovery_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
 export const rebuildIndex =
-  ({ mutations, rebuild }: RecoveryDependencies): RecoveryHandler<"rebuildIndex"> =>
+  ({ volumeName, rebuild }: ApiDependencies): Handler<"rebuildIndex"> =>
   async (request) => {
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const startMs = performance.now();
     const rebuilt = await rebuild.run();
-    return create(RebuildIndexResponseSchema, {
+    return {
       paths: BigInt(rebuilt.paths),
       revisions: BigInt(rebuilt.revisions),
       journals: BigInt(rebuilt.journals),
       records: BigInt(rebuilt.records),
       duration: toDuration(performance.now() - startMs),
-    });
+    };
   };

@@ -1,15 +1,12 @@
-import { create } from "@bufbuild/protobuf";
-import { RollbackFileResponseSchema } from "#gen/recovery_service_pb.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { fromEdit } from "../file-ops/edits.js";
+import { checkPosition, refuse } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 
 export const rollbackFile =
-  ({ mutations, revisions }: RecoveryDependencies): RecoveryHandler<"rollbackFile"> =>
+  ({ mutations, revisions }: ApiDependencies): Handler<"rollbackFile"> =>
   async (request, context) => {
-    checkVolume(request.volume, mutations.volumeName);
-    const path = canonicalPath(request.path);
-    const options = fromOptions(request.options, mutations.limits);
+    const { path, options } = fromEdit(request, mutations);
     const revision = checkPosition(request.revision, "revision");
     if (revision === 0) refuse("revision", "must name the revision to go back to, from 1");
     mutations.enter();
@@ -24,5 +21,5 @@ export const rollbackFile =
       find: async () => content,
     };
     const intent = { path, kind: "ROLLBACK" as const, source, mode: content.mode, isLink: content.link !== undefined };
-    return create(RollbackFileResponseSchema, { result: await mutations.run(intent, options, context) });
+    return { result: await mutations.run(intent, options, context) };
   };

@@ -1,12 +1,13 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { changedPolicies, fromPolicies, refuseGlob, toPolicies } from "./retention-policies.js";
 
 export const setRetention =
-  ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"setRetention"> =>
+  ({ volumeName, history, restores }: ApiDependencies): Handler<"setRetention"> =>
   async (request) => {
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const added = fromPolicies(request.policies);
     const removed = request.removePaths.map((path, at): string => canonicalDirectory(path, `remove_paths[${at}]`));
     if (added.length + removed.length === 0) refuse("policies", "or remove_paths must be given");

@@ -1,9 +1,8 @@
-import { create, isFieldSet, toJson } from "@bufbuild/protobuf";
+import { isFieldSet, toJson } from "@bufbuild/protobuf";
 import {
   OverwritePolicy,
   type StartRestoreRequest,
   StartRestoreRequestSchema,
-  StartRestoreResponseSchema,
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
 import { type FilePath, isWithin } from "../../model/path.js";
@@ -12,12 +11,14 @@ import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkLockId, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { type PointParts, readSnapshot, readTime } from "../grpc/point.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
-import { askedOf, followedBy, toRestore } from "./messages.js";
+import type { Handler } from "../grpc/services.js";
+import { followedBy } from "../jobs.js";
+import { askedOf, toRestore } from "./messages.js";
 
 const GLOBS_MAX = 100;
 const GLOB_LENGTH_MAX = 1024;
@@ -36,7 +37,7 @@ export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy
 export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
 
 export const startRestore =
-  ({ mutations, restores, history }: RecoveryDependencies): RecoveryHandler<"startRestore"> =>
+  ({ mutations, restores, history }: ApiDependencies): Handler<"startRestore"> =>
   async (sent, context) => {
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
@@ -56,12 +57,12 @@ export const startRestore =
       rights.permit(caller),
     );
     const { job } = view;
-    return create(StartRestoreResponseSchema, {
+    return {
       restoreId: job.id,
       requestId: job.requestId || job.id,
       traceId: job.traceId,
       restore: await toRestore(view, restores, rights),
-    });
+    };
   };
 
 async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {
@@ -129,7 +130,7 @@ async function readUndo(
   return { undo, asOfMs: 0, keepTimes: request.keepTimes || undo.by === "restore" };
 }
 
-type Parts = Pick<RecoveryDependencies, keyof PointParts>;
+type Parts = Pick<ApiDependencies, keyof PointParts>;
 
 async function readRestore(
   request: StartRestoreRequest,

@@ -3,19 +3,18 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { fromEdit } from "../file-ops/edits.js";
+import { checkPosition, refuse } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 
 /** The content is nearly always in one of the two newest revisions. */
 const PAGE = 2;
 
 export const undeleteFile =
-  ({ mutations, revisions }: RecoveryDependencies): RecoveryHandler<"undeleteFile"> =>
+  ({ mutations, revisions }: ApiDependencies): Handler<"undeleteFile"> =>
   async (request, context) => {
-    checkVolume(request.volume, mutations.volumeName);
-    const path = canonicalPath(request.path);
-    const options = fromOptions(request.options, mutations.limits);
+    const { path, options } = fromEdit(request, mutations);
     const wanted = checkPosition(request.revision, "revision");
     mutations.enter();
     const info = wanted > 0 ? await revisions.find(path, wanted) : await newestWithContent(revisions, path);

@@ -2,15 +2,16 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { VerifyProblem, type VerifyStoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { DrainingError, PathNotFoundError } from "../../errors/index.js";
 import type { VerifyEvent } from "../../integrity/verify/verifier.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 
-export const verifyStore = ({ mutations, verifier }: RecoveryDependencies): RecoveryHandler<"verifyStore"> =>
+export const verifyStore = ({ volumeName, verifier }: ApiDependencies): Handler<"verifyStore"> =>
   async function* (request, { signal }) {
     const { dryRun, resume } = request;
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const tree = canonicalDirectory(request.path);
     const bytesPerSecond = checkPosition(request.bytesPerSecond, "bytes_per_second");
     if (resume && (dryRun || tree !== "")) refuse("resume", "cannot go with path or dry_run");

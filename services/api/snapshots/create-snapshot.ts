@@ -5,11 +5,12 @@ import { DrainingError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
 import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
+import type { Handler } from "../grpc/services.js";
 import { checkGlobs, readLockId } from "../recovery/start-restore.js";
-import type { SnapshotDependencies, SnapshotHandler } from "./dependencies.js";
 import { toSnapshot } from "./messages.js";
 import { SnapshotRun } from "./snapshot-run.js";
 
@@ -17,7 +18,7 @@ const PROGRESS_MS = 1_000;
 const LIFETIME_MS_MIN = 1_000;
 const LIFETIME_MS_MAX = 36_525 * 86_400_000;
 
-export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHandler<"createSnapshot"> =>
+export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSnapshot"> =>
   async function* (request, context) {
     const { mutations, history } = dependencies;
     checkVolume(request.volume, mutations.volumeName);
@@ -27,7 +28,7 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
     const permit = context.rights.permit(context.caller);
     const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) return yield { snapshot: toSnapshot(earlier, context.rights), replayed: true };
-    if (underLock) await dependencies.locks.assertLasts(underLock, wish.path, wish.identity);
+    if (underLock) await dependencies.clientLocks.assertLasts(underLock, wish.path, wish.identity);
     const run = new SnapshotRun(dependencies, wish, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();

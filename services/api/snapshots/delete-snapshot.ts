@@ -1,12 +1,13 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
-import type { SnapshotDependencies, SnapshotHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toSnapshot } from "./messages.js";
 
 export const deleteSnapshot =
-  ({ mutations, history }: SnapshotDependencies): SnapshotHandler<"deleteSnapshot"> =>
+  ({ volumeName, history }: ApiDependencies): Handler<"deleteSnapshot"> =>
   async ({ volume, name, snapshotId }, { rights, audit }) => {
-    checkVolume(volume, mutations.volumeName);
+    checkVolume(volume, volumeName);
     checkSnapshotName(name, "name");
     // An earlier call may have removed it by a swap that is not durable yet.
     const { snapshots = [] } = (await history.manifests.durable()).manifest;

@@ -1,11 +1,12 @@
+import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import { findSnapshot } from "../grpc/point.js";
-import type { SnapshotDependencies, SnapshotHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toSnapshot } from "./messages.js";
 
 export const getSnapshot =
-  ({ mutations, history }: SnapshotDependencies): SnapshotHandler<"getSnapshot"> =>
+  ({ volumeName, history }: ApiDependencies): Handler<"getSnapshot"> =>
   async ({ volume, name }, { rights }) => {
-    checkVolume(volume, mutations.volumeName);
+    checkVolume(volume, volumeName);
     return { snapshot: toSnapshot(await findSnapshot(name, "name", rights, history), rights) };
   };

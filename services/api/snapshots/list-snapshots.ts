@@ -1,13 +1,14 @@
 import { isWithin } from "../../model/path.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
-import type { SnapshotDependencies, SnapshotHandler } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { toSnapshot } from "./messages.js";
 
 export const listSnapshots =
-  ({ mutations, history }: SnapshotDependencies): SnapshotHandler<"listSnapshots"> =>
+  ({ volumeName, history }: ApiDependencies): Handler<"listSnapshots"> =>
   async (request, { rights }) => {
-    checkVolume(request.volume, mutations.volumeName);
+    checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     // Otherwise a caller could find a tree that it may not know by trying paths.
     const isAsked = (tree: string): boolean =>

@@ -8,7 +8,7 @@ import { PathNotFoundError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
 import { Uncaptured } from "../../history/snapshots/uncaptured.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import type { SnapshotDependencies } from "./dependencies.js";
+import type { ApiDependencies } from "../dependencies.js";
 
 const LEFT_OUT_MAX = 100;
 
@@ -21,7 +21,7 @@ export class SnapshotRun {
   private readonly uncaptured = new Uncaptured();
 
   constructor(
-    private readonly dependencies: SnapshotDependencies,
+    private readonly dependencies: ApiDependencies,
     private readonly wish: SnapshotWish,
     private readonly permit: Permit,
   ) {}

@@ -11,10 +11,11 @@ import { acrossMove } from "../../redis/moves.js";
 import { pathLimitError } from "../../trees/loads.js";
 import { isFull } from "../../volume/spending.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import { nextMessage } from "../grpc/next-message.js";
-import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
+import type { Handler } from "../grpc/services.js";
 import { type Reporter, reporting, type TreeEvent } from "./reporting.js";
 import { TreeOperations } from "./tree-operations.js";
 
@@ -30,7 +31,7 @@ class TreeCall {
   private readonly signal: AbortSignal;
 
   constructor(
-    private readonly dependencies: TreeServiceDependencies,
+    private readonly dependencies: ApiDependencies,
     private readonly messages: AsyncIterator<ChangeTreeRequest>,
     private readonly context: CallContext,
     private readonly reporter: Reporter,
@@ -200,6 +201,6 @@ function needsOf(whole: Whole): Need[] {
 }
 
 export const changeTree =
-  (dependencies: TreeServiceDependencies): TreeHandler<"changeTree"> =>
+  (dependencies: ApiDependencies): Handler<"changeTree"> =>
   (requests, context) =>
     reporting((reporter) => new TreeCall(dependencies, requests[Symbol.asyncIterator](), context, reporter).run());

@@ -1,11 +1,8 @@
 import { create } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/tree_service_pb.js";
-import { errorOf } from "../../jobs/stored-error.js";
 import type { TreeJobView } from "../../trees/jobs/job.js";
 import type { Rights } from "../grpc/rights.js";
-import { shownStored } from "../grpc/shown.js";
-import { toStatus } from "../grpc/status.js";
+import { toJobFields } from "../jobs.js";
 
 export const ACTIONS = {
   move: v1.TreeJobAction.MOVE,
@@ -14,7 +11,7 @@ export const ACTIONS = {
 } as const;
 
 export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: Rights): v1.TreeJob {
-  const { action, path, target: targetPath, merge, priority, labels, identity } = job.request;
+  const { action, path, target: targetPath, merge, priority, labels } = job.request;
   const { state, counting, entriesTotal, entriesDone, batchesDone, ownersNotKept = 0 } = status.progress;
   const requestId = job.requestId || job.id;
   return create(v1.TreeJobSchema, {
@@ -29,12 +26,6 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       batchesDone: BigInt(batchesDone),
       ownersNotKept: BigInt(ownersNotKept),
     },
-    error: status.error && toStatus(shownStored(errorOf(status.error), rights)),
-    createTime: timestampFromMs(job.createTimeMs),
-    endTime: status.endTimeMs === undefined ? undefined : timestampFromMs(status.endTimeMs),
-    incarnation: status.runner,
-    traceId: job.traceId,
-    identity,
-    takeovers: status.takeovers,
+    ...toJobFields({ job, status }, rights),
   });
 }

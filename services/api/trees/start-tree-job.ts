@@ -1,15 +1,16 @@
 import { type StartTreeJobRequest, TreeJobAction } from "#gen/tree_service_pb.js";
 import { isBelow } from "../../model/path.js";
 import type { TreeWork } from "../../trees/jobs/job.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
 import { readLockId } from "../recovery/start-restore.js";
-import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
 import { toTreeJob } from "./messages.js";
 
 export const startTreeJob =
-  ({ mutations, jobs }: TreeServiceDependencies): TreeHandler<"startTreeJob"> =>
+  ({ mutations, treeJobs }: ApiDependencies): Handler<"startTreeJob"> =>
   async (sent, { caller, traceId, rights, signal }) => {
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
@@ -22,7 +23,10 @@ export const startTreeJob =
     mutations.enter();
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();
-    const view = await jobs.start({ request, asked, requestId, traceId, groups: caller.groups }, rights.permit(caller));
+    const view = await treeJobs.start(
+      { request, asked, requestId, traceId, groups: caller.groups },
+      rights.permit(caller),
+    );
     return { job: toTreeJob(mutations.volumeName, view, rights) };
   };
 

@@ -6,6 +6,7 @@ import type { Load, Sent, TreeIntent, Whole } from "../../model/large-change.js"
 import { problemOfTarget } from "../../model/link.js";
 import type { Check, Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
+import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { fromAttributes } from "../file-ops/set-attributes.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
@@ -18,7 +19,6 @@ import {
   refuseConditions,
 } from "../grpc/fields.js";
 import { UNCONDITIONAL } from "../mutations.js";
-import type { TreeServiceDependencies } from "./dependencies.js";
 import { SentWrites } from "./sent-writes.js";
 
 const SHA256_BYTES = 32;
@@ -45,7 +45,7 @@ export class TreeOperations {
   private readonly hash = createHash("sha256");
 
   constructor(
-    private readonly dependencies: Pick<TreeServiceDependencies, "copies" | "limits">,
+    private readonly dependencies: Pick<ApiDependencies, "copies" | "limits">,
     private readonly load: Load,
   ) {}
 

@@ -1,0 +1,49 @@
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import type { CaptureSchedule } from "#gen/capture_service_pb.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkVolume, refuse } from "../grpc/fields.js";
+import type { Services } from "../grpc/services.js";
+import { toListed, toSchedule } from "./messages.js";
+import { readTree } from "./tree.js";
+
+const INTERVAL_MS_MIN = 1_000;
+/** Well below the time for which a job is kept: the last capture tells when the next one is due. */
+const INTERVAL_MS_MAX = 7 * 24 * 3_600_000;
+/** So that all schedules fit into one answer. */
+const GLOB_BYTES_MAX = 8 * 1024;
+
+/** The RPCs about the schedules of captures. */
+export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
+  async setCaptureSchedule(sent, { caller, signal }) {
+    const tree = await readTree(on, sent);
+    const intervalMs = sent.interval ? durationMs(sent.interval) : 0;
+    if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
+      refuse("interval", "must be from 1 second to 7 days");
+    if (Buffer.byteLength(tree.exclude.join("")) > GLOB_BYTES_MAX)
+      refuse("exclude", `must have at most ${GLOB_BYTES_MAX} bytes in all`);
+    on.mutations.enter();
+    signal.throwIfAborted();
+    const request = { ...tree, identity: caller.identity, labels: {}, isScheduled: true };
+    const schedule = { request, intervalMs, updateTimeMs: Date.now() };
+    await on.schedules.set(schedule);
+    return { schedule: toSchedule(schedule) };
+  },
+
+  async deleteCaptureSchedule({ volume, path }) {
+    checkVolume(volume, on.volumeName);
+    return { deleted: await on.schedules.remove(canonicalDirectory(path)) };
+  },
+
+  async listCaptureSchedules({ volume }, { rights }) {
+    checkVolume(volume, on.volumeName);
+    const found: CaptureSchedule[] = [];
+    for (const { name, schedule, runs } of await on.schedules.all()) {
+      // Its globs and counts tell of the whole tree. A damaged schedule has no path, and is an incident.
+      if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
+      const last = await on.schedules.capture(name, runs.at(-1));
+      found.push(toSchedule(schedule, last && toListed(on.volumeName, last, rights)));
+    }
+    return { schedules: found };
+  },
+});

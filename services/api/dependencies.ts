@@ -1,0 +1,95 @@
+import type { CaptureJobs } from "../capture/capture-jobs.js";
+import type { Captures } from "../capture/engine/captures.js";
+import type { ScheduleStore } from "../capture/schedule-store.js";
+import type { Status } from "../capture/status.js";
+import type { Config } from "../config/config.js";
+import type { History } from "../history/history.js";
+import type { Rebuild } from "../index/feed/rebuild.js";
+import type { Verifier } from "../integrity/verify/verifier.js";
+import type { Breaking } from "../locks/client-locks/breaking.js";
+import type { Broken } from "../locks/client-locks/broken.js";
+import type { ClientLocks } from "../locks/client-locks/client-locks.js";
+import type { LockFeed } from "../locks/client-locks/feed.js";
+import type { Leases } from "../locks/leases/leases.js";
+import type { Mirror } from "../mirror/mirror.js";
+import type { Audit } from "../monitoring/audit/audit.js";
+import type { Incidents } from "../monitoring/incidents/incidents.js";
+import type { Reports } from "../monitoring/report/reports.js";
+import type { PastDependencies } from "../past/dependencies.js";
+import type { Listing } from "../read/query/listing.js";
+import type { MoveEndFinder } from "../read/query/move-ends.js";
+import type { Outcomes } from "../read/query/outcomes.js";
+import type { Revisions } from "../read/query/revisions.js";
+import type { Trees } from "../read/query/tree.js";
+import type { Watches } from "../read/watch/watches.js";
+import type { Restores } from "../restore/restores.js";
+import type { Exports } from "../restore/tar/exports.js";
+import type { Imports } from "../restore/tar/imports.js";
+import type { Incarnation } from "../storage/protocol/incarnation.js";
+import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
+import type { LargeTransactions } from "../trees/large-transactions.js";
+import type { Copies } from "./file-ops/copies.js";
+import type { Gate, Mutations } from "./mutations.js";
+import type { Reading } from "./reading.js";
+
+/** What became of the changes that were under way when a replica began to drain. */
+export interface Drained {
+  readonly finished: number;
+  readonly aborted: number;
+}
+
+/** The replica, as far as DrainReplica uses it. */
+export interface Drains {
+  readonly id: string;
+  /** Drains the replica within a bounded time. Further calls wait for the first one. */
+  drain(drainMs: number): Promise<Drained>;
+  /** Called once the replica drains, with the reason that the caller gave. Ends the process afterwards. */
+  onDrain(reason: string): void;
+}
+
+/** What the handlers of all services work on. */
+export interface ApiDependencies {
+  readonly volumeName: string;
+  readonly limits: Config;
+  readonly replica: Gate & Drains;
+  /** Aborted when this replica gives up the changes that have not reached the journal. */
+  readonly aborting: AbortSignal;
+  readonly incarnation: Incarnation;
+
+  readonly mutations: Mutations;
+  readonly large: LargeTransactions;
+  readonly copies: Copies;
+  readonly trees: Trees;
+
+  readonly reading: Reading;
+  readonly listing: Listing;
+  readonly revisions: Revisions;
+  readonly outcomes: Outcomes;
+  readonly moveEnds: MoveEndFinder;
+  readonly watches: Watches;
+  readonly past: PastDependencies;
+  readonly exports: Exports;
+  readonly imports: Imports;
+
+  readonly restores: Restores;
+  readonly treeJobs: TreeJobs;
+  readonly captureJobs: CaptureJobs;
+  readonly captures: Captures;
+  readonly schedules: ScheduleStore;
+  readonly status: Status;
+
+  readonly clientLocks: ClientLocks;
+  readonly leases: Leases;
+  readonly breaking: Breaking;
+  readonly lockFeed: LockFeed;
+  /** Called for each lock that was broken; resolves once the incident is recorded, or cannot be. */
+  readonly onBroken: (broken: Broken, traceId: string) => Promise<void>;
+
+  readonly history: History;
+  readonly rebuild: Rebuild;
+  readonly verifier: Verifier;
+  readonly mirror: Mirror | undefined;
+  readonly incidents: Incidents;
+  readonly reports: Reports;
+  readonly audit: Audit;
+}

@@ -1,0 +1,58 @@
+/** What the RPCs about restores, captures and tree jobs share. */
+import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { JobLogEntry, JobRequest, JobView } from "../jobs/job.js";
+import { isJobId } from "../jobs/job-store.js";
+import type { Jobs, MayFollow } from "../jobs/jobs.js";
+import { errorOf, type StoredError } from "../jobs/stored-error.js";
+import { Room } from "./grpc/answer-size.js";
+import type { CallContext } from "./grpc/call.js";
+import { checkPageSize, refuse } from "./grpc/fields.js";
+import { fromPageToken, toPageToken } from "./grpc/page-token.js";
+import type { Rights } from "./grpc/rights.js";
+import { shownStored } from "./grpc/shown.js";
+import { toStatus } from "./grpc/status.js";
+
+/** One page of the jobs of a kind, newest first. */
+export async function jobPage<Request extends JobRequest, Entry extends JobLogEntry, Desc extends DescMessage>(
+  jobs: Jobs<Request, Entry>,
+  request: { readonly pageSize: number; readonly pageToken: string; readonly activeOnly: boolean },
+  mayFollow: MayFollow<Request>,
+  schema: Desc,
+  toMessage: (view: JobView<Request, Entry>) => MessageShape<Desc> | Promise<MessageShape<Desc>>,
+): Promise<{ page: MessageShape<Desc>[]; nextPageToken: string }> {
+  const size = checkPageSize(request.pageSize);
+  let last = fromPageToken(request.pageToken);
+  if (last !== "" && !isJobId(last)) refuse("page_token", "must be the next_page_token of an earlier answer");
+  const room = new Room();
+  const page: MessageShape<Desc>[] = [];
+  for await (const view of jobs.list(last, request.activeOnly, mayFollow)) {
+    const message = await toMessage(view);
+    if (page.length === size || !room.takes(schema, message)) return { page, nextPageToken: toPageToken(last) };
+    page.push(message);
+    last = view.job.id;
+  }
+  return { page, nextPageToken: "" };
+}
+
+/** A job is known to the caller that started it, and to the administrators that policies name. */
+export const followedBy =
+  ({ caller, rights, audit }: Pick<CallContext, "caller" | "rights" | "audit">): MayFollow =>
+  ({ identity }) => {
+    const mayFollow = identity === caller.identity || (rights.isLimited && rights.mayAdminister());
+    if (!mayFollow) audit?.conceals();
+    return mayFollow;
+  };
+
+/** The fields that the message of every kind of job has. */
+export const toJobFields = ({ job, status }: JobView<JobRequest, JobLogEntry>, rights: Rights) => ({
+  error: status.error && toShownError(status.error, rights),
+  createTime: timestampFromMs(job.createTimeMs),
+  endTime: status.endTimeMs === undefined ? undefined : timestampFromMs(status.endTimeMs),
+  incarnation: status.runner,
+  traceId: job.traceId,
+  identity: job.request.identity,
+  takeovers: status.takeovers,
+});
+
+export const toShownError = (error: StoredError, rights: Rights) => toStatus(shownStored(errorOf(error), rights));

@@ -1,0 +1,62 @@
+import { create } from "@bufbuild/protobuf";
+import { RestoreSchema, type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
+import { hasEnded, type JobLogEntry } from "../../restore/job.js";
+import { RestoreStateError } from "../../restore/state-error.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { checkVolume, refuse } from "../grpc/fields.js";
+import type { Rights } from "../grpc/rights.js";
+import type { Services } from "../grpc/services.js";
+import { followedBy, jobPage } from "../jobs.js";
+import { toItem, toProgress, toRestore } from "./messages.js";
+
+/** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place. */
+const PLACES = 10_000;
+
+/** The RPCs about restores that have been started. */
+export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Services["recovery"] => ({
+  async getRestore({ restoreId }, context) {
+    const view = await restores.find(restoreId, followedBy(context));
+    return { restore: await toRestore(view, restores, context.rights) };
+  },
+
+  async listRestores(request, context) {
+    checkVolume(request.volume, volumeName);
+    const { page, nextPageToken } = await jobPage(restores, request, followedBy(context), RestoreSchema, (view) =>
+      toRestore(view, restores, context.rights),
+    );
+    return { restores: page, nextPageToken };
+  },
+
+  async *watchRestore({ restoreId, cursor }, context) {
+    if (!/^[0-9]{0,15}$/.test(cursor)) refuse("cursor", "must come from an earlier event");
+    const { rights } = context;
+    const { job, status } = await restores.find(restoreId, followedBy(context));
+    context.audit?.concerns([job.request.path]);
+    const after = Number(cursor);
+    const from = Math.floor(after / PLACES);
+    if (hasEnded(status) && from > status.entry && !status.error)
+      refuse("cursor", "must come from an event of this restore");
+    for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
+      yield* eventsOf(entry, rights).filter((event) => Number(event.cursor) > after);
+  },
+
+  async cancelRestore({ restoreId }, context) {
+    const view = await restores.find(restoreId, followedBy(context));
+    context.audit?.concerns([view.job.request.path]);
+    if (hasEnded(view.status))
+      throw new RestoreStateError(restoreId, "has ended already", "undo it to take its changes back");
+    await restores.cancel(view.job);
+    return { restore: await toRestore(view, restores, context.rights) };
+  },
+});
+
+function eventsOf({ status, items }: JobLogEntry, rights: Rights): WatchRestoreResponse[] {
+  const at = (place: number, event: WatchRestoreResponse["event"]) =>
+    create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
+  return [
+    ...items.flatMap((item, place) =>
+      rights.mayRead(item.path) ? at(place, { case: "item", value: toItem(item, rights) }) : [],
+    ),
+    at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) }),
+  ];
+}
