@@ -1,16 +1,7 @@
 import { NamedFileError, type NamedFiles, type Reloaded } from "../config/named-files.js";
 import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
+import type { RedisSettings } from "../config/redis.js";
 import type { Credentials } from "../errors/index.js";
-
-export interface RedisLoginSettings {
-  readonly redisUser?: string | undefined;
-  readonly redisPasswordFile?: string | undefined;
-  readonly redisSentinelUser?: string | undefined;
-  readonly redisSentinelPasswordFile?: string | undefined;
-  readonly redisCaFile?: string | undefined;
-  readonly redisCertFile?: string | undefined;
-  readonly redisKeyFile?: string | undefined;
-}
 
 /** What a replica shows to Redis servers, and whom it trusts there. Missing fields are those of the URLs. */
 export interface RedisLogin extends Credentials {
@@ -20,7 +11,7 @@ export interface RedisLogin extends Credentials {
 }
 
 /** Reads the secrets for Redis. Throws NamedFileError. */
-export function openRedisLogin(settings: RedisLoginSettings, files: NamedFiles): Promise<Reloaded<RedisLogin>> {
+export function openRedisLogin(settings: Partial<RedisSettings>, files: NamedFiles): Promise<Reloaded<RedisLogin>> {
   const { redisUser: user, redisCaFile, redisCertFile, redisKeyFile = "" } = settings;
   return files.open<RedisLogin>("redisPasswordFile", async (read, inUse) => {
     const passwordIn = async (setting: "redisPasswordFile" | "redisSentinelPasswordFile") => {

@@ -7,8 +7,8 @@ import type { Jobs, MayFollow } from "../jobs/jobs.js";
 import { errorOf, type StoredError } from "../jobs/stored-error.js";
 import { Room } from "./grpc/answer-size.js";
 import type { CallContext } from "./grpc/call.js";
-import { checkPageSize, refuse } from "./grpc/fields.js";
-import { fromPageToken, toPageToken } from "./grpc/page-token.js";
+import { checkPageSize } from "./grpc/fields.js";
+import { fromPageToken, refuseToken, toPageToken } from "./grpc/page-token.js";
 import type { Rights } from "./grpc/rights.js";
 import { shownStored } from "./grpc/shown.js";
 import { toStatus } from "./grpc/status.js";
@@ -23,7 +23,7 @@ export async function jobPage<Request extends JobRequest, Entry extends JobLogEn
 ): Promise<{ page: MessageShape<Desc>[]; nextPageToken: string }> {
   const size = checkPageSize(request.pageSize);
   let last = fromPageToken(request.pageToken);
-  if (last !== "" && !isJobId(last)) refuse("page_token", "must be the next_page_token of an earlier answer");
+  if (last !== "" && !isJobId(last)) refuseToken();
   const room = new Room();
   const page: MessageShape<Desc>[] = [];
   for await (const view of jobs.list(last, request.activeOnly, mayFollow)) {

@@ -1,5 +1,6 @@
 import type { MutationResult } from "#gen/common_pb.js";
 import { drawFor } from "../access/call-memory.js";
+import type { Config } from "../config/config.js";
 import { ContentRejectedError, DrainingError, LockLostError, type SafeOperationError } from "../errors/index.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
@@ -52,12 +53,7 @@ const HELD_BYTES_MIN = 32 * 1024;
 export class Mutations {
   constructor(
     readonly volumeName: string,
-    readonly limits: {
-      readonly lockWaitMs: number;
-      readonly lockWaitMsMax: number;
-      readonly writeBytesMax: number;
-      readonly inlineBytesMax: number;
-    },
+    readonly limits: Config,
     private readonly submit: Submit,
     readonly uploads: Uploads,
     readonly files: Files,

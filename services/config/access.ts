@@ -1,7 +1,7 @@
 /** The settings that say who can reach a replica, how it knows its callers, and how it records and limits them. */
 import { z } from "zod";
 import { addressProblem, isLocal } from "./address.js";
-import { file, list, number } from "./fields.js";
+import { file, flag, list, number } from "./fields.js";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -64,11 +64,7 @@ export const accessSettings = {
     .describe(
       "Whether the replica records calls in the [audit trail](audit.md). `auto` records when it has a `policyFile` or knows callers by name.",
     ),
-  auditReads: z
-    .enum(["false", "true"])
-    .default("false")
-    .transform((text) => text === "true")
-    .describe("Whether the trail also has reads that were allowed. With `audit: auto`, this turns the trail on."),
+  auditReads: flag("Whether the trail also has reads that were allowed. With `audit: auto`, this turns the trail on."),
   auditKeepMs: number(90 * DAY_MS, 1_000, Number.MAX_SAFE_INTEGER, "How long entries of the trail are kept."),
   auditBytesMax: number(
     10 * 2 ** 30,

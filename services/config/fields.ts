@@ -14,4 +14,13 @@ export const list = z.preprocess(
   z.array(z.string().min(1)),
 );
 
-export const file = (reason: string) => z.string().min(1).optional().describe(reason);
+export const text = (reason: string) => z.string().min(1).optional().describe(reason);
+/** The name of a file. */
+export const file = text;
+
+export const flag = (reason: string) =>
+  z
+    .enum(["false", "true"])
+    .default("false")
+    .transform((value) => value === "true")
+    .describe(reason);

@@ -1,20 +1,15 @@
 /** The settings of the mirror. */
 import path from "node:path";
-import { z } from "zod";
-import { number } from "./fields.js";
+import { number, text } from "./fields.js";
 import { parseMirrorUrl } from "./mirror-url.js";
 
 const DAY_MS = 24 * 3_600_000;
 
 export const mirrorSettings = {
   // Checked when the mirror is opened: a problem found here would be printed with the value, which may hold a secret.
-  mirrorUrl: z
-    .string()
-    .min(1)
-    .optional()
-    .describe(
-      "Where the replicas keep a [second copy of the history](mirror.md): `file:///DIRECTORY`, or `s3://BUCKET/PREFIX` with the optional parameters `endpoint`, `region` and `path-style`. It gives the volume format 3 at once.",
-    ),
+  mirrorUrl: text(
+    "Where the replicas keep a [second copy of the history](mirror.md): `file:///DIRECTORY`, or `s3://BUCKET/PREFIX` with the optional parameters `endpoint`, `region` and `path-style`. It gives the volume format 3 at once.",
+  ),
   mirrorMs: number(
     60_000,
     10_000,

@@ -1,7 +1,7 @@
 /** The settings for metrics, incidents, the report and the webhook. */
 import { z } from "zod";
 import { addressProblem, hostAndPortOf } from "./address.js";
-import { file, number } from "./fields.js";
+import { file, number, text } from "./fields.js";
 
 export const monitoringSettings = {
   metricsListen: z
@@ -33,13 +33,9 @@ export const monitoringSettings = {
     "Interval at which a replica writes its figures for [the report](monitoring.md#the-report) to the volume. A replica that is killed loses those of one interval.",
   ),
   // Checked when the webhook is opened: a problem found here would be printed with the value, which may hold a token.
-  webhookUrl: z
-    .string()
-    .min(1)
-    .optional()
-    .describe(
-      "An http or https URL that receives incidents as a [webhook](monitoring.md#webhook). Needs `webhookSecretFile`.",
-    ),
+  webhookUrl: text(
+    "An http or https URL that receives incidents as a [webhook](monitoring.md#webhook). Needs `webhookSecretFile`.",
+  ),
   webhookSecretFile: file(
     "A file with the secret that signs the webhook's requests: `whsec_`, then 24 to 64 random bytes in base64. Each further line adds a signature. It is read again within 10 s of a change.",
   ),

@@ -1,7 +1,7 @@
 /** The settings that say where Redis is, and how a replica logs in there. */
 import { z } from "zod";
 import { groupOf, isTlsUrl, problemOfRedisUrl, withHostsJoined } from "../errors/index.js";
-import { file, list } from "./fields.js";
+import { file, list, text } from "./fields.js";
 
 export const redisSettings = {
   redisUrls: list
@@ -17,11 +17,11 @@ export const redisSettings = {
     .describe(
       "The Redis server that holds the index, in any form of `redisUrls`. When not set, the first of `redisUrls`.",
     ),
-  redisUser: z.string().min(1).optional().describe("The user at all Redis servers, in place of one in the URLs."),
+  redisUser: text("The user at all Redis servers, in place of one in the URLs."),
   redisPasswordFile: file(
     "A file with the password at all Redis servers. After a change, new connections take the new one.",
   ),
-  redisSentinelUser: z.string().min(1).optional().describe("The user at all sentinels, which have users of their own."),
+  redisSentinelUser: text("The user at all sentinels, which have users of their own."),
   redisSentinelPasswordFile: file(
     "A file with the password at all sentinels. After a change, new connections take the new one.",
   ),
@@ -30,7 +30,7 @@ export const redisSettings = {
   redisKeyFile: file("The private key of `redisCertFile`, in PEM, without a passphrase."),
 };
 
-type RedisSettings = z.infer<z.ZodObject<typeof redisSettings>>;
+export type RedisSettings = z.infer<z.ZodObject<typeof redisSettings>>;
 
 /** Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct. */
 export function redisProblems(settings: RedisSettings): [keyof RedisSettings, string][] {

@@ -78,6 +78,9 @@ export interface Precondition {
   readonly ifRevision: number | undefined;
 }
 
+export const isConditional = ({ etag, ifRevision }: Precondition): boolean =>
+  etag !== undefined || ifRevision !== undefined;
+
 /** The change that an operation makes to one path. */
 export interface Intent {
   readonly path: FilePath;

@@ -133,7 +133,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
     },
   });
-  const { writer, archive, journals, openOperations, checkpoints, checkpointer, batons, heads, store } = storage;
+  const { writer, archive, journals, openOperations, checkpoints, batons, heads, store } = storage;
   reserve.neededBytes.subscribe(() =>
     neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax)),
   );
@@ -268,21 +268,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const replay = new Replay({ ...storage, volume, incarnation }, survivor, config.recoverParallel);
   const uploads = new Uploads(volume, incarnation, config);
   const scheduler = new Scheduler();
-  const historyParts: HistoryDependencies & { limits: Config } = {
+  const historyParts: HistoryDependencies & typeof storage & { limits: Config } = {
+    ...storage,
     volume,
     incarnation,
-    archive,
-    journals,
-    checkpoints,
-    batons,
-    waiting,
-    heads,
-    store,
     limits: config,
     reserve,
     time,
     scheduler,
-    checkpointer,
     barrierHeld: (error) => listener.barrierHeld?.(error),
     wake: () => leases.wakeReplicas(),
     upgraded: () => listener.upgraded?.(),
@@ -297,15 +290,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },
-    claims: storage.claims,
     managedIn: (tree) => managed.within(tree),
   });
   // A delete must not upgrade a volume of format 1, which has no manifest.
   const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
   return {
+    ...storage,
     volume,
     reserve,
-    archive,
     history,
     captures,
     scheduler,
@@ -316,14 +308,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     fence,
     breaking: new Breaking(leases, lockRecords, fence),
     incarnation,
-    writer,
-    journals,
-    batons,
     lostBatons,
     resolver,
-    waiting,
-    heads,
-    store,
     announcer,
     pipeline,
     large,
@@ -343,8 +329,6 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     tails,
     survivor,
     replay,
-    checkpoints,
-    checkpointer,
     uploads,
     contents,
   };

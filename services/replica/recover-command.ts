@@ -1,11 +1,8 @@
 import type { Config } from "../config/config.js";
+import { counted } from "../integrity/repair/report.js";
+import { EXIT_LEFT } from "../model/exit-codes.js";
 import { type Recovered, recoverVolume } from "./recover-volume.js";
 import { causeOf, refusalOf } from "./refusals.js";
-
-/** The exit code of a replica that could not go on. Nothing is lost, and the command may be run again. */
-const EXIT_FAILED = 70;
-
-const files = (count: number): string => (count === 1 ? "1 file" : `${count} files`);
 
 const refusedText = ([first, ...others]: readonly string[]): string =>
   first === undefined
@@ -25,7 +22,7 @@ function sentenceOf(recovered: Recovered): string {
     default: {
       const { paths, republished, leftOut, refused = [] } = recovered;
       const left = leftOut > 0 ? `, and left out ${leftOut} changes that were never acknowledged` : "";
-      return `is recovered: of ${files(paths)} changed last before this host started, ${republished} had gone back and ${republished === 1 ? "is" : "are"} as acknowledged again${left}${refusedText(refused)}`;
+      return `is recovered: of ${counted(paths, "file")} changed last before this host started, ${republished} had gone back and ${republished === 1 ? "is" : "are"} as acknowledged again${left}${refusedText(refused)}`;
     }
   }
 }
@@ -42,6 +39,7 @@ export async function runRecover(config: Config): Promise<number> {
     process.stderr.write(
       `${volumeRoot} is not recovered: ${advice ? (error as Error).message : causeOf(error)}\nFiles changed last may be as they were before. ${next}\n`,
     );
-    return EXIT_FAILED;
+    // The code of a replica that could not go on. Nothing is lost, and the command may be run again.
+    return EXIT_LEFT;
   }
 }

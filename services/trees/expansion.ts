@@ -3,7 +3,7 @@ import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
 import type { LargeChange, Load, TreeIntent, Whole } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
-import type { Intent, Precondition } from "../model/operation-request.js";
+import { type Intent, isConditional, type Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { entriesIn, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
 import { unless, type Volume } from "../volume/volume.js";
@@ -12,9 +12,6 @@ const PARALLEL = 16;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
 
 type Between = Extract<Whole, { target: FilePath }>;
-
-export const isConditional = ({ etag, ifRevision }: Precondition): boolean =>
-  etag !== undefined || ifRevision !== undefined;
 
 export const removalOf = ({ path, type }: WalkedEntry, precondition = ANYTHING, isMovedAway = false): TreeIntent => ({
   path,

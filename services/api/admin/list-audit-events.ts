@@ -10,7 +10,7 @@ import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
 import { shortNameOf } from "../grpc/method-kind.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import { SERVICES } from "../grpc/server.js";
 import type { Handler } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
@@ -80,7 +80,7 @@ function msOf(time: Timestamp | undefined, field: string): number | undefined {
 function keyOf(token: string, filter: string): EntryKey | undefined {
   if (token === "") return undefined;
   const [, itsFilter, timeMs, chain, sequence] = PAGE.exec(fromPageToken(token)) ?? [];
-  if (!chain) refuse("page_token", "must be the next_page_token of an earlier answer");
+  if (!chain) refuseToken();
   if (itsFilter !== filter) refuse("page_token", "belongs to a request with other fields");
   return { timeMs: Number(timeMs), chain, sequence: Number(sequence) };
 }

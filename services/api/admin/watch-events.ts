@@ -1,24 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import {
-  EventSeverity,
-  type WatchEventsRequest,
-  type WatchEventsResponse,
-  WatchEventsResponseSchema,
-} from "#gen/admin_service_pb.js";
+import { EventSeverity, type WatchEventsResponse, WatchEventsResponseSchema } from "#gen/admin_service_pb.js";
 import { merged } from "../../model/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import { type FollowedEvent, Follower } from "../../monitoring/audit/follower.js";
 import type { Incident, IncidentKind } from "../../monitoring/incidents/incident.js";
-import type { Incidents } from "../../monitoring/incidents/incidents.js";
-import {
-  type IncidentWatchLimits,
-  isPosition,
-  type WatchedEvent,
-  watchIncidents,
-} from "../../monitoring/incidents/watch.js";
+import { isPosition, type WatchedEvent, watchIncidents } from "../../monitoring/incidents/watch.js";
 import type { ApiDependencies } from "../dependencies.js";
-import type { CallContext } from "../grpc/call.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { toPageToken } from "../grpc/page-token.js";
@@ -41,101 +29,85 @@ const SEVERITIES: Record<IncidentKind, EventSeverity> = {
   MIRROR: EventSeverity.ERROR,
 };
 
-/** Sends an event when an incident begins, and another one when it is resolved; and the audit trail, if asked. */
-export class WatchEvents {
-  constructor(
-    private readonly volumeName: string,
-    private readonly incidents: Incidents,
-    private readonly audit: Audit,
-    private readonly limits: IncidentWatchLimits,
-  ) {}
+type InTrail = { position: string; followed: FollowedEvent };
 
-  async *run(request: WatchEventsRequest, { signal }: CallContext): AsyncGenerator<WatchEventsResponse> {
-    checkVolume(request.volume, this.volumeName);
+/** Sends an event when an incident begins, and another one when it is resolved; and the audit trail, if asked. */
+export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDependencies): Handler<"watchEvents"> =>
+  async function* (request, { signal }) {
+    checkVolume(request.volume, volumeName);
     if (!(request.severityMin in EventSeverity)) refuse("severity_min", "is a value that this server does not know");
     const token = Buffer.from(request.resumeToken, "base64url").toString();
     // A token has the position among incidents, then perhaps that in the audit trail.
     const [from = "", ...inTrail] = token.split("|");
-    const resumed = Follower.from(this.audit.catalog, inTrail.join("|"));
+    const resumed = Follower.from(audit.catalog, inTrail.join("|"));
     const isKnown = isPosition(from) && (inTrail.length === 0 || resumed);
     if (toPageToken(token) !== request.resumeToken || (token !== "" && !isKnown))
       refuse("resume_token", "must come from an earlier event");
     // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
     const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
-    const incidents = watchIncidents(this.incidents, from, this.limits, signal, isWanted);
-    const follower = request.includeAudit ? (resumed ?? (await this.followFromNow())) : undefined;
+    const watched = watchIncidents(incidents, from, limits, signal, isWanted);
+    const follower = request.includeAudit ? (resumed ?? (await followFromNow(audit))) : undefined;
+    const trail = follower?.follow(limits.watchPollMs, signal);
     const positions = follower ? [from, follower.position] : [from];
-    for await (const told of follower ? this.withTrail(incidents, follower, from === "", signal) : incidents) {
+    for await (const told of trail ? withTrail(watched, trail, from === "") : watched) {
       positions["followed" in told ? 1 : 0] = told.position;
-      const message = "followed" in told ? this.fromTrail(told.followed) : this.toEvent(told.event);
+      const message = "followed" in told ? fromTrail(volumeName, told.followed) : toEvent(volumeName, told.event);
       message.resumeToken = toPageToken(positions.join("|"));
       yield message;
     }
-  }
+  };
 
-  private async followFromNow(): Promise<Follower> {
-    // Entries that wait in memory are from before the watch.
-    await this.audit.trail?.flush().catch(() => undefined);
-    return await Follower.fromNow(this.audit.catalog);
-  }
-
-  private async *withTrail(
-    incidents: AsyncGenerator<WatchedEvent>,
-    follower: Follower,
-    isNew: boolean,
-    signal: AbortSignal,
-  ) {
-    // The first heartbeat has the position among incidents, without which a token is not complete.
-    if (isNew) yield (await incidents.next()).value as WatchedEvent;
-    const trail = follower.follow(this.limits.watchPollMs, signal);
-    yield* merged<WatchedEvent | { position: string; followed: FollowedEvent }>([incidents, trail]);
-  }
-
-  private fromTrail(followed: FollowedEvent): WatchEventsResponse {
-    if (followed === "gap") return this.toEvent("gap");
-    const about = { eventTime: timestampFromMs(followed.timeMs), severity: EventSeverity.INFO };
-    if ("anchor" in followed)
-      return create(WatchEventsResponseSchema, {
-        ...about,
-        message: "The audit trail was sealed; keep this anchor off the volume.",
-        event: { case: "auditAnchor", value: followed.anchor },
-      });
-    return create(WatchEventsResponseSchema, {
-      ...about,
-      message: "A call was recorded in the audit trail.",
-      event: { case: "audit", value: toAuditEvent(this.volumeName, followed) },
-    });
-  }
-
-  private toEvent(event: WatchedEvent["event"]): WatchEventsResponse {
-    const now = { eventTime: timestampFromMs(Date.now()) };
-    if (event === "heartbeat")
-      return create(WatchEventsResponseSchema, {
-        ...now,
-        severity: EventSeverity.INFO,
-        message: "There was no event for a while; the watch is alive.",
-        event: { case: "heartbeat", value: {} },
-      });
-    if (event === "gap")
-      return create(WatchEventsResponseSchema, {
-        ...now,
-        severity: EventSeverity.WARNING,
-        message: "Events are missing here: they were removed before this watch read them.",
-        event: { case: "gap", value: {} },
-      });
-    const { incident } = event;
-    const { createTimeMs, resolveTimeMs } = incident;
-    const isEnd = resolveTimeMs !== undefined && resolveTimeMs - createTimeMs > 0;
-    return create(WatchEventsResponseSchema, {
-      eventTime: timestampFromMs(resolveTimeMs ?? createTimeMs),
-      severity: SEVERITIES[incident.kind],
-      message: isEnd ? `Resolved: ${incident.message}` : incident.message,
-      event: { case: "incident", value: toIncident(this.volumeName, incident) },
-    });
-  }
+async function followFromNow({ trail, catalog }: Audit): Promise<Follower> {
+  // Entries that wait in memory are from before the watch.
+  await trail?.flush().catch(() => undefined);
+  return await Follower.fromNow(catalog);
 }
 
-export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDependencies): Handler<"watchEvents"> => {
-  const events = new WatchEvents(volumeName, incidents, audit, limits);
-  return (request, context) => events.run(request, context);
-};
+async function* withTrail(incidents: AsyncGenerator<WatchedEvent>, trail: AsyncGenerator<InTrail>, isNew: boolean) {
+  // The first heartbeat has the position among incidents, without which a token is not complete.
+  if (isNew) yield (await incidents.next()).value as WatchedEvent;
+  yield* merged<WatchedEvent | InTrail>([incidents, trail]);
+}
+
+function fromTrail(volumeName: string, followed: FollowedEvent): WatchEventsResponse {
+  if (followed === "gap") return toEvent(volumeName, "gap");
+  const about = { eventTime: timestampFromMs(followed.timeMs), severity: EventSeverity.INFO };
+  if ("anchor" in followed)
+    return create(WatchEventsResponseSchema, {
+      ...about,
+      message: "The audit trail was sealed; keep this anchor off the volume.",
+      event: { case: "auditAnchor", value: followed.anchor },
+    });
+  return create(WatchEventsResponseSchema, {
+    ...about,
+    message: "A call was recorded in the audit trail.",
+    event: { case: "audit", value: toAuditEvent(volumeName, followed) },
+  });
+}
+
+function toEvent(volumeName: string, event: WatchedEvent["event"]): WatchEventsResponse {
+  const now = { eventTime: timestampFromMs(Date.now()) };
+  if (event === "heartbeat")
+    return create(WatchEventsResponseSchema, {
+      ...now,
+      severity: EventSeverity.INFO,
+      message: "There was no event for a while; the watch is alive.",
+      event: { case: "heartbeat", value: {} },
+    });
+  if (event === "gap")
+    return create(WatchEventsResponseSchema, {
+      ...now,
+      severity: EventSeverity.WARNING,
+      message: "Events are missing here: they were removed before this watch read them.",
+      event: { case: "gap", value: {} },
+    });
+  const { incident } = event;
+  const { createTimeMs, resolveTimeMs } = incident;
+  const isEnd = resolveTimeMs !== undefined && resolveTimeMs - createTimeMs > 0;
+  return create(WatchEventsResponseSchema, {
+    eventTime: timestampFromMs(resolveTimeMs ?? createTimeMs),
+    severity: SEVERITIES[incident.kind],
+    message: isEnd ? `Resolved: ${incident.message}` : incident.message,
+    event: { case: "incident", value: toIncident(volumeName, incident) },
+  });
+}

@@ -6,10 +6,10 @@ import { AlreadyExistsError, EntryStaysError, PathNotFoundError, PathNotPlainErr
 import { sameBytes } from "../../model/content.js";
 import { problemOfName, shownName } from "../../model/entry-name.js";
 import { sameTarget } from "../../model/link.js";
-import type { Intent, Lease, Source } from "../../model/operation-request.js";
+import { type Intent, isConditional, type Lease, type Source } from "../../model/operation-request.js";
 import { type FilePath, isReserved, problemOfPath } from "../../model/path.js";
 import type { Revisions } from "../../read/query/revisions.js";
-import { digestOf, readHandle } from "../../storage/objects/store.js";
+import { digestOf } from "../../storage/objects/store.js";
 import type { UnnamedEntry } from "../../volume/unnamed-entry.js";
 import { codeOf, type Name, NotPlainError, type Stat, unless } from "../../volume/volume.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
@@ -20,6 +20,7 @@ import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.j
 import { toResult } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";
+import { copiedFrom } from "./copies.js";
 
 const NAME_BYTES_MAX = 255;
 
@@ -51,8 +52,7 @@ export class AdoptFile {
     const directory = canonicalDirectory(request.directory, "directory");
     const target = targetOf(directory, request);
     const options = fromOptions(request.options, this.mutations.limits);
-    const { etag, ifRevision } = options.precondition;
-    if (etag !== undefined || ifRevision !== undefined)
+    if (isConditional(options.precondition))
       refuse("options.precondition", "must be unset: an entry without a path has no etag and no revision");
     const shown = inDirectory(directory, shownName(request.name)) as FilePath;
     const asked = ["ADOPT", directory, Buffer.from(request.name).toString("hex"), target];
@@ -143,17 +143,7 @@ export class AdoptFile {
   private copyOf({ volume }: UnnamedEntry, held: Name): Pick<Source & { from: "copy" }, "check" | "open"> {
     const open = async () => {
       const handle = await volume.openRead(held);
-      try {
-        const attributes = { ...(await handle.stat()), xattrs: await volume.xattrs(held) };
-        const read = async function* () {
-          await using open = handle;
-          yield* readHandle(open, 0, Number.MAX_SAFE_INTEGER);
-        };
-        return { content: undefined, attributes, read };
-      } catch (error) {
-        await handle[Symbol.asyncDispose]();
-        throw error;
-      }
+      return await copiedFrom(handle, async () => ({ ...(await handle.stat()), xattrs: await volume.xattrs(held) }));
     };
     return { check: async () => undefined, open };
   }

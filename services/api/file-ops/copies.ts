@@ -1,10 +1,11 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { linkContent } from "../../model/link.js";
-import type { Copied, Precondition, Source } from "../../model/operation-request.js";
+import { type Copied, isConditional, type Precondition, type Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { Files } from "../../read/query/files.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { readHandle } from "../../storage/objects/store.js";
+import type { Handle } from "../../volume/volume.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { refuse } from "../grpc/fields.js";
 
@@ -25,8 +26,7 @@ export class Copies {
 
   /** The content as the store has it; undefined for a live file that another program changed. */
   private async stored(path: FilePath, revision: number, precondition: Precondition): Promise<Copied | undefined> {
-    const isConditional = precondition.etag !== undefined || precondition.ifRevision !== undefined;
-    if (revision > 0 && !isConditional) return this.revision(path, revision);
+    if (revision > 0 && !isConditional(precondition)) return this.revision(path, revision);
     const live = await this.files.peek(path);
     checkCondition({ path, precondition }, live);
     if (revision > 0) return this.revision(path, revision);
@@ -48,18 +48,24 @@ export class Copies {
   /** Reads a file that another program changed. With one descriptor for all, the bytes are those of one file. */
   private async read(path: FilePath, precondition: Precondition): Promise<Copied> {
     const { handle, info } = await this.files.open(path);
-    try {
+    return await copiedFrom(handle, async () => {
       checkCondition({ path, precondition }, info);
-      const stats = await handle.stat();
-      const read = async function* () {
-        await using open = handle;
-        yield* readHandle(open, 0, Number.MAX_SAFE_INTEGER);
-      };
-      return { content: undefined, attributes: { ...stats, xattrs: info.xattrs ?? {} }, read };
-    } catch (error) {
-      await handle[Symbol.asyncDispose]();
-      throw error;
-    }
+      return { ...(await handle.stat()), xattrs: info.xattrs ?? {} };
+    });
+  }
+}
+
+/** The content of an open file. The handle is closed at the end of the read, or if `attributesOf` throws. */
+export async function copiedFrom(handle: Handle, attributesOf: () => Promise<Copied["attributes"]>): Promise<Copied> {
+  async function* read() {
+    await using open = handle;
+    yield* readHandle(open, 0, Number.MAX_SAFE_INTEGER);
+  }
+  try {
+    return { content: undefined, attributes: await attributesOf(), read };
+  } catch (error) {
+    await handle[Symbol.asyncDispose]();
+    throw error;
   }
 }
 

@@ -9,7 +9,8 @@ import {
 } from "#gen/file_ops_service_pb.js";
 import type { Content } from "../../model/content.js";
 import { forEachInSlices, inSlices, mapInSlices } from "../../model/event-loop.js";
-import type { Check, Intent, Precondition } from "../../model/operation-request.js";
+import type { Check, Intent } from "../../model/operation-request.js";
+import { isConditional } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
@@ -30,7 +31,7 @@ import {
 } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
-import { type Mutations, UNCONDITIONAL } from "../mutations.js";
+import type { Mutations } from "../mutations.js";
 import { fromAppend } from "./append-file.js";
 import type { Copies } from "./copies.js";
 import { checkTarget, moveOf } from "./move-file.js";
@@ -94,8 +95,7 @@ export class ExecuteTransaction {
   async run(request: ExecuteTransactionRequest, context: CallContext) {
     checkVolume(request.volume, this.mutations.volumeName);
     const options = fromOptions(request.options, this.mutations.limits);
-    const { precondition } = options;
-    if (precondition.etag !== undefined || precondition.ifRevision !== undefined)
+    if (isConditional(options.precondition))
       refuse("options.precondition", "must be unset: each operation has its own");
     const { operations } = request;
     if (operations.length === 0 || operations.length > OPERATIONS_MAX)
@@ -163,7 +163,10 @@ export class ExecuteTransaction {
       case "move": {
         const target = checkTarget(path, action.value.targetPath, `${field}.move.target_path`);
         const { overwrite } = action.value;
-        const targetPrecondition = this.target(action.value, `${field}.move`);
+        const targetPrecondition = fromPrecondition(
+          action.value.targetPrecondition,
+          `${field}.move.target_precondition`,
+        );
         return {
           intents: moveOf(path, target, { precondition: condition, targetPrecondition, overwrite }),
           checks: [],
@@ -175,24 +178,20 @@ export class ExecuteTransaction {
         const target = checkTarget(path, action.value.targetPath, `${field}.copy.target_path`);
         const revision = checkPosition(action.value.revision, `${field}.copy.revision`);
         const source = this.copies.of(path, revision, condition);
-        const targetPrecondition = this.target(action.value, `${field}.copy`);
+        const targetPrecondition = fromPrecondition(
+          action.value.targetPrecondition,
+          `${field}.copy.target_precondition`,
+        );
         const plain = { kind: "COPY" as const, mode: undefined, createOnly: !overwrite };
-        const isConditional = condition.etag !== undefined || condition.ifRevision !== undefined;
         return {
           intents: [{ ...plain, path: target, source, precondition: targetPrecondition }],
-          checks: isConditional ? [{ path, precondition: condition }] : [],
+          checks: isConditional(condition) ? [{ path, precondition: condition }] : [],
           path: target,
         };
       }
       default:
         return { intents: [], checks: [{ path, precondition: condition }], path };
     }
-  }
-
-  private target(value: { targetPrecondition?: Parameters<typeof fromPrecondition>[0] }, field: string): Precondition {
-    return value.targetPrecondition
-      ? fromPrecondition(value.targetPrecondition, `${field}.target_precondition`)
-      : UNCONDITIONAL;
   }
 
   private async rollback(path: FilePath, wanted: bigint, field: string) {

@@ -7,6 +7,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
+import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { SeenListing } from "./seen-listing.js";
 
@@ -49,17 +50,16 @@ function toListingToken(after: Uint8Array, id: string): string {
 /** Reads the path after which the page begins. It is in bytes, because its last name may not be UTF-8. */
 function fromListingToken(token: string, directory: string): { after: Uint8Array; id?: string | undefined } {
   const bytes = Buffer.from(token, "base64url");
-  const wrong = (): never => refuse("page_token", "must be the next_page_token of an earlier answer");
-  if (bytes.toString("base64url") !== token) wrong();
+  if (bytes.toString("base64url") !== token) refuseToken();
   if (bytes.length === 0) return { after: bytes };
   const idAt = bytes.indexOf(BEFORE_ID);
   const after = idAt < 0 ? bytes : bytes.subarray(0, idAt);
   const id = idAt < 0 ? undefined : bytes.toString("latin1", idAt + BEFORE_ID.length);
-  if (id !== undefined && !/^[\w-]{16}$/.test(id)) wrong();
+  if (id !== undefined && !/^[\w-]{16}$/.test(id)) refuseToken();
   const end = after.lastIndexOf("/");
   const within = after.subarray(0, Math.max(0, end)).toString();
   const name = after.subarray(end + 1).toString("latin1");
-  if (end === 0 || (within !== "" && problemOfPath(within)) || ["", ".", ".."].includes(name)) wrong();
+  if (end === 0 || (within !== "" && problemOfPath(within)) || ["", ".", ".."].includes(name)) refuseToken();
   if (!isWithin(within, directory)) refuse("page_token", "belongs to another directory");
   return { after, id };
 }

@@ -14,7 +14,7 @@ import {
 } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
-import type { Source } from "../../model/operation-request.js";
+import { isConditional, type Source } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
@@ -205,8 +205,7 @@ export class UploadFile {
   }
 
   private async refusalByPrecondition({ path, options }: UploadRequest): Promise<unknown> {
-    const { etag, ifRevision } = options.precondition;
-    if (etag === undefined && ifRevision === undefined) return undefined;
+    if (!isConditional(options.precondition)) return undefined;
     try {
       checkCondition({ path, precondition: options.precondition }, await this.mutations.files.peek(path));
       return undefined;

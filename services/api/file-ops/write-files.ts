@@ -104,12 +104,10 @@ export class WriteFiles {
         const ready = answers.splice(0, isGrouped ? ANSWERS_MAX : 1);
         yield isGrouped ? create(WriteFilesResponseSchema, { answers: ready }) : (ready[0] as WriteFilesResponse);
         freed.resolve();
-        continue;
+      } else {
+        wake = Promise.withResolvers();
+        await wake.promise;
       }
-      if (!isOpen && inFlight.size === 0) break;
-      wake = Promise.withResolvers();
-      // Checked again, because an answer may have come before this promise was there.
-      if (answers.length === 0 && (isOpen || inFlight.size > 0)) await wake.promise;
     }
     signal.removeEventListener("abort", stopAll);
     if (failure) throw failure;

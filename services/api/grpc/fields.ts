@@ -4,7 +4,7 @@ import type * as v1 from "#gen/common_pb.js";
 import { ArgumentInvalidError, ChecksumMismatchError, VolumeUnknownError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import type { LeaseId } from "../../model/operation.js";
-import type { Precondition } from "../../model/operation-request.js";
+import { isConditional, type Precondition } from "../../model/operation-request.js";
 
 // Each function here reads a field that several requests have. It throws INVALID_ARGUMENT for what the protos forbid.
 
@@ -137,7 +137,6 @@ export function refuse(field: string, problem: string): never {
 }
 
 /** Refuses a precondition on a directory, which has no etag and no revision to compare. */
-export function refuseConditions({ etag, ifRevision }: Precondition, field: string): void {
-  if (etag !== undefined || ifRevision !== undefined)
-    refuse(field, "must be unset: a directory has no etag and no revision to compare");
+export function refuseConditions(precondition: Precondition, field: string): void {
+  if (isConditional(precondition)) refuse(field, "must be unset: a directory has no etag and no revision to compare");
 }

@@ -3,9 +3,10 @@ import * as grpc from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { TlsFiles } from "../../access/access.js";
 import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
+import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import { DrainingError } from "../../errors/index.js";
-import { ConsoleServer, type ConsoleSettings, type Route } from "../web/console-server.js";
+import { ConsoleServer, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
@@ -17,13 +18,6 @@ import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
 
 export { ListenError, SERVICES, type Services };
-
-export interface ServerLimits extends ConsoleSettings {
-  readonly messageBytesMax: number;
-  readonly streamsMax: number;
-  readonly receiveWindowBytes: number;
-  readonly connectionAgeMsMax: number;
-}
 
 /** How long the last answers get to be sent. */
 const DISCONNECT_MS = 50;
@@ -53,7 +47,7 @@ export class Server {
   constructor(
     readonly calls: Calls,
     services: Services,
-    limits: ServerLimits,
+    limits: Config,
     tls: Reloaded<TlsFiles> | undefined,
     onConsole: (url: string) => void,
   ) {

@@ -12,9 +12,10 @@ import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
+import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
-import { checkPlace, fromToken, PAGE_MS_MAX, refuseToken, toToken } from "./page.js";
+import { checkPlace, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 
 /** The id of the listing, and the last path that was looked at. */
 const TOKEN = /^([\w-]{16}) (.+)$/s;

@@ -10,10 +10,11 @@ import { ANSWER_BYTES_MAX, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
+import { refuseToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
-import { fromToken, refuseToken, toToken } from "./page.js";
+import { fromToken, toToken } from "./page.js";
 
 /** The time and the id of the last operation. */
 const TOKEN = /^(-?\d{1,16}) (\S*)$/;

@@ -1,11 +1,9 @@
 import { isWithin, problemOfPath } from "../../model/path.js";
 import { refuse } from "../grpc/fields.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 
 /** A page ends after this time even if it is not full, so that a call meets its deadline in a tree of any size. */
 export const PAGE_MS_MAX = 2_000;
-
-export const refuseToken = (): never => refuse("page_token", "must be the next_page_token of an earlier answer");
 
 /** A token is a few words, of which only the last may have a space. */
 export const toToken = (words: readonly (string | number)[]): string => toPageToken(words.join(" "));

@@ -5,7 +5,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { isWanted, toLock, toWaiter } from "./messages.js";
@@ -77,8 +77,7 @@ function placeIn(pageToken: string, filter: string): readonly [string, string] |
   } catch {
     parts = undefined;
   }
-  if (!Array.isArray(parts) || parts.length !== 3 || !parts.every((part) => typeof part === "string"))
-    refuse("page_token", "must be the next_page_token of an earlier answer");
+  if (!Array.isArray(parts) || parts.length !== 3 || !parts.every((part) => typeof part === "string")) refuseToken();
   const [of, path, id] = parts as [string, string, string];
   if (of !== filter) refuse("page_token", "belongs to another path or client_locks_only");
   return [path, id];

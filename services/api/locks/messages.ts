@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/lock_service_pb.js";
+import type { Config } from "../../config/config.js";
 import { LimitExceededError } from "../../errors/index.js";
 import type { HeldLock } from "../../locks/client-locks/client-locks.js";
 import type { LockRecord } from "../../locks/client-locks/record.js";
@@ -18,13 +19,8 @@ const MODES: Record<Target["mode"], v1.LockMode> = {
   shared: v1.LockMode.SHARED,
 };
 
-export interface TargetLimits {
-  readonly lockTargetsMax: number;
-  readonly lockPathBytesMax: number;
-}
-
 /** Reads the targets of a lock. Throws INVALID_ARGUMENT when two of them overlap. */
-export function fromTargets(targets: readonly v1.LockTarget[], limits: TargetLimits): Target[] {
+export function fromTargets(targets: readonly v1.LockTarget[], limits: Config): Target[] {
   const { lockTargetsMax, lockPathBytesMax } = limits;
   if (targets.length === 0) refuse("targets", "must have at least one target");
   if (targets.length > lockTargetsMax) refuse("targets", `must have at most ${lockTargetsMax} targets`);
@@ -62,10 +58,7 @@ function checkOverlaps(targets: readonly Target[]): void {
 }
 
 /** Unset or zero is the server's default; more than its limit is the limit. */
-export function fromTtl(
-  ttl: Duration | undefined,
-  { lockTtlMs, lockTtlMsMax }: { readonly lockTtlMs: number; readonly lockTtlMsMax: number },
-): number {
+export function fromTtl(ttl: Duration | undefined, { lockTtlMs, lockTtlMsMax }: Config): number {
   if (!ttl) return lockTtlMs;
   if (ttl.seconds < 0n || ttl.nanos < 0) refuse("ttl", "must not be negative");
   const ttlMs = durationMs(ttl);

@@ -6,9 +6,9 @@ import { FollowedLog, STRANDS_MAX, type Strand } from "../../read/query/followed
 import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, fitting, Room } from "../grpc/answer-size.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPageSize, refuse } from "../grpc/fields.js";
+import { checkPageSize } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import { markPinned } from "./pins.js";
 
@@ -50,6 +50,6 @@ function strandsOf(token: string): Strand[] {
   try {
     return Strands.parse(JSON.parse(text));
   } catch {
-    return refuse("page_token", "must be the next_page_token of an earlier answer");
+    return refuseToken();
   }
 }

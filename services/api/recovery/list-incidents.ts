@@ -5,7 +5,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 
 /** Form of a page token: the filter, then time and id of the last incident of the page. */
@@ -18,7 +18,7 @@ export const listIncidents =
     const size = checkPageSize(request.pageSize);
     const filter = request.unresolvedOnly ? "1" : "0";
     const token = fromPageToken(request.pageToken);
-    if (token !== "" && !PAGE.test(token)) refuse("page_token", "must be the next_page_token of an earlier answer");
+    if (token !== "" && !PAGE.test(token)) refuseToken();
     if (token !== "" && !token.startsWith(filter)) refuse("page_token", "belongs to another value of unresolved_only");
     const isAdministrator = rights.mayAdminister();
     const all = (await incidents.ledger.all()).filter(

@@ -7,7 +7,7 @@ import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
-import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 import { followedRevisions } from "./followed-revisions.js";
@@ -26,7 +26,7 @@ export const listRevisions =
     if (request.follow) return await followedRevisions(dependencies, request, rights);
     const path = canonicalPath(request.path);
     const token = fromPageToken(request.pageToken);
-    if (!/^[0-9]{0,15}$/.test(token)) refuse("page_token", "must be the next_page_token of an earlier answer");
+    if (!/^[0-9]{0,15}$/.test(token)) refuseToken();
     const size = checkPageSize(request.pageSize);
     const room = new Room();
     const revisions: Revision[] = [];

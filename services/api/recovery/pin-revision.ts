@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { isConditional } from "../../model/operation-request.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
@@ -15,13 +16,7 @@ export const pinRevision =
       request.options,
       mutations.limits,
     );
-    if (
-      precondition.etag ||
-      precondition.ifRevision !== undefined ||
-      underLock ||
-      priority ||
-      Object.keys(labels).length > 0
-    )
+    if (isConditional(precondition) || underLock || priority || Object.keys(labels).length > 0)
       refuse("options", "may have only request_id, validate_only and lock_wait");
     const number = checkPosition(request.revision, "revision");
     if (number === 0) refuse("revision", "must name a revision, from 1");

@@ -1,3 +1,6 @@
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { Intent } from "../../model/operation-request.js";
+import type { FilePath } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
@@ -10,16 +13,14 @@ export const rollbackFile =
     const revision = checkPosition(request.revision, "revision");
     if (revision === 0) refuse("revision", "must name the revision to go back to, from 1");
     mutations.enter();
-    const info = await revisions.find(path, revision);
-    const content = info.content;
-    if (!content) refuse("revision", `${revision} has no content`);
-    const source = {
-      from: "revision" as const,
-      path,
-      revision,
-      sizeBytes: content.sizeBytes,
-      find: async () => content,
-    };
-    const intent = { path, kind: "ROLLBACK" as const, source, mode: content.mode, isLink: content.link !== undefined };
+    const intent = rollbackTo(path, await revisions.find(path, revision));
     return { result: await mutations.run(intent, options, context) };
   };
+
+/** The change that gives `path` the content of one of its revisions again. */
+export function rollbackTo(path: FilePath, { content, revision }: RevisionInfo): Omit<Intent, "precondition"> {
+  if (!content) refuse("revision", `${revision} has no content`);
+  const { sizeBytes, mode, link } = content;
+  const source = { from: "revision" as const, path, revision, sizeBytes, find: async () => content };
+  return { path, kind: "ROLLBACK", source, mode, isLink: link !== undefined };
+}

@@ -1,9 +1,7 @@
 import type { ApiDependencies } from "../dependencies.js";
 import type { Services } from "../grpc/services.js";
-import { applyRetention } from "./apply-retention.js";
 import { diffRevisions } from "./diff-revisions.js";
 import { exportTree } from "./export-tree.js";
-import { getRetention } from "./get-retention.js";
 import { getRevision } from "./get-revision.js";
 import { importTree } from "./import-tree.js";
 import { listIncidents } from "./list-incidents.js";
@@ -14,8 +12,8 @@ import { purgeRevisions } from "./purge-revisions.js";
 import { readRevision } from "./read-revision.js";
 import { rebuildIndex } from "./rebuild-index.js";
 import { restoreHandlers } from "./restores.js";
+import { retentionHandlers } from "./retention.js";
 import { rollbackFile } from "./rollback-file.js";
-import { setRetention } from "./set-retention.js";
 import { startRestore } from "./start-restore.js";
 import { undeleteFile } from "./undelete-file.js";
 import { verifyStore } from "./verify-store.js";
@@ -31,10 +29,8 @@ export const recoveryService = (on: ApiDependencies): Services["recovery"] => ({
   diffRevisions: diffRevisions(on),
   undeleteFile: undeleteFile(on),
   pinRevision: pinRevision(on),
-  applyRetention: applyRetention(on),
   purgeRevisions: purgeRevisions(on),
-  getRetention: getRetention(on),
-  setRetention: setRetention(on),
+  ...retentionHandlers(on),
   exportTree: exportTree(on),
   importTree: importTree(on),
   verifyStore: verifyStore(on),

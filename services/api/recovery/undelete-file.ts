@@ -5,8 +5,9 @@ import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
-import { checkPosition, refuse } from "../grpc/fields.js";
+import { checkPosition } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { rollbackTo } from "./rollback-file.js";
 
 /** The content is nearly always in one of the two newest revisions. */
 const PAGE = 2;
@@ -22,13 +23,8 @@ export const undeleteFile =
       const found = await mutations.files.peek(path);
       throw found ? new AlreadyExistsError({ path, found }) : new BackupVersionError({ path, revision: wanted });
     }
-    const { content, revision } = info;
-    if (!content) refuse("revision", `${revision} has no content`);
-    const { sizeBytes, mode } = content;
-    const source = { from: "revision" as const, path, revision, sizeBytes, find: async () => content };
-    const isLink = content.link !== undefined;
     const { precondition } = options;
-    const intents = [{ path, kind: "ROLLBACK" as const, source, mode, isLink, createOnly: true, precondition }];
+    const intents = [{ ...rollbackTo(path, info), createOnly: true, precondition }];
     // A repeated call finds another newest revision, its own, and must still count as the same request (I5).
     const asked = ["undelete", path, wanted, precondition];
     return { result: await mutations.runAbout(path, { intents, asked }, options, context) };

@@ -5,6 +5,7 @@ import type { Need } from "../../access/rpc-table.js";
 import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { type LargeChange, type Load, TREE_PATHS_MAX, type Whole } from "../../model/large-change.js";
+import { isConditional } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import { free, spend } from "../../model/spent-buffers.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -97,8 +98,7 @@ class TreeCall {
     const { mutations } = this.dependencies;
     checkVolume(header.volume, mutations.volumeName);
     const options = fromOptions(header.options, mutations.limits);
-    const { etag, ifRevision } = options.precondition;
-    if (etag !== undefined || ifRevision !== undefined)
+    if (isConditional(options.precondition))
       refuse("options.precondition", "must be unset: each operation has its own");
     if (header.operationCount < 1n) refuse("header.operation_count", "must be at least 1");
     if (header.operationCount > TREE_PATHS_MAX) throw pathLimitError("header.operation_count");

@@ -4,7 +4,7 @@ import { type TreeCopy, type TreeOperation, TreeOperationSchema, type TreeWrite 
 import { LimitExceededError } from "../../errors/index.js";
 import type { Load, Sent, TreeIntent, Whole } from "../../model/large-change.js";
 import { problemOfTarget } from "../../model/link.js";
-import type { Check, Precondition } from "../../model/operation-request.js";
+import { type Check, isConditional, type Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
@@ -158,8 +158,7 @@ export class TreeOperations {
       createOnly: !overwrite,
       precondition: targetPrecondition,
     });
-    if (precondition.etag !== undefined || precondition.ifRevision !== undefined)
-      this.checks.push({ path, precondition });
+    if (isConditional(precondition)) this.checks.push({ path, precondition });
     // It holds several functions.
     this.load.add(target, 2 * OBJECT_CHARACTERS);
     this.load.remove(target);

@@ -5,6 +5,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { TlsFiles } from "../../access/access.js";
+import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import type { AnyHandler, Calls } from "../grpc/call.js";
 import { ListenError } from "../grpc/listen-error.js";
@@ -13,13 +14,6 @@ import { clientCertificates, contextOf, followRenewals } from "../grpc/tls-crede
 import { type Asset, readAssets } from "./assets.js";
 import { hasKnownHost, isSameOrigin, SAFE_HEADERS } from "./browser-rules.js";
 import { GRPC_WEB, WebCall } from "./web-call.js";
-
-export interface ConsoleSettings {
-  readonly consoleListen?: string | undefined;
-  readonly consoleHosts?: readonly string[] | undefined;
-  readonly connectionAgeMsMax: number;
-  readonly volumeName: string;
-}
 
 export interface Route {
   readonly method: DescMethod;
@@ -59,7 +53,7 @@ export class ConsoleServer {
   constructor(
     private readonly calls: Calls,
     routes: readonly Route[],
-    private readonly settings: ConsoleSettings,
+    private readonly settings: Config,
     private readonly tls: Reloaded<TlsFiles> | undefined,
     private readonly onListening: (url: string) => void,
   ) {

@@ -6,12 +6,31 @@ import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { Handler } from "../grpc/services.js";
-import { changedPolicies, fromPolicies, refuseGlob, toRanges } from "./retention-policies.js";
+import type { Services } from "../grpc/services.js";
+import { changedPolicies, fromPolicies, refuseGlob, toPolicies, toRanges } from "./retention-policies.js";
 
-export const applyRetention =
-  ({ volumeName, history, restores }: ApiDependencies): Handler<"applyRetention"> =>
-  async (request, { signal, rights }) => {
+/** The RPCs about retention. */
+export const retentionHandlers = ({ volumeName, history, restores }: ApiDependencies): Services["recovery"] => ({
+  async getRetention(request) {
+    checkVolume(request.volume, volumeName);
+    return { policies: toPolicies(await history.policies()) };
+  },
+
+  async setRetention(request) {
+    checkVolume(request.volume, volumeName);
+    const added = fromPolicies(request.policies);
+    const removed = request.removePaths.map((path, at): string => canonicalDirectory(path, `remove_paths[${at}]`));
+    if (added.length + removed.length === 0) refuse("policies", "or remove_paths must be given");
+    const paths = new Set(added.map(({ path }) => path));
+    if (removed.some((path) => paths.has(path))) refuse("remove_paths", "must not name a path of policies");
+    const present = new Set((await history.policies()).map(({ path }) => path));
+    for (const [at, { path }] of added.entries()) await refuseGlob(path, `policies[${at}].path`, restores);
+    for (const [at, path] of removed.entries())
+      if (!present.has(path)) await refuseGlob(path, `remove_paths[${at}]`, restores);
+    return { policies: toPolicies(await history.setPolicies((now) => changedPolicies(now, added, removed))) };
+  },
+
+  async applyRetention(request, { signal, rights }) {
     const startMs = performance.now();
     const { dryRun, trustClock } = request;
     checkVolume(request.volume, volumeName);
@@ -41,4 +60,5 @@ export const applyRetention =
       incomplete,
       ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),
     };
-  };
+  },
+});

@@ -1,0 +1,39 @@
+import { isWithin } from "../../model/path.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkVolume } from "../grpc/fields.js";
+import { checkSnapshotName, findSnapshot } from "../grpc/point.js";
+import type { Services } from "../grpc/services.js";
+import { toSnapshot } from "./messages.js";
+
+/** The RPCs about snapshots that have been made. */
+export const snapshotHandlers = ({ volumeName, history }: ApiDependencies): Services["snapshots"] => ({
+  async getSnapshot({ volume, name }, { rights }) {
+    checkVolume(volume, volumeName);
+    return { snapshot: toSnapshot(await findSnapshot(name, "name", rights, history), rights) };
+  },
+
+  async listSnapshots(request, { rights }) {
+    checkVolume(request.volume, volumeName);
+    const path = canonicalDirectory(request.path);
+    // Otherwise a caller could find a tree that it may not know by trying paths.
+    const isAsked = (tree: string): boolean =>
+      path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
+    const shown = (await history.snapshots()).filter((each) => rights.mayReadIn(each.path) && isAsked(each.path));
+    return { snapshots: shown.map((each) => toSnapshot(each, rights)) };
+  },
+
+  async deleteSnapshot({ volume, name, snapshotId }, { rights, audit }) {
+    checkVolume(volume, volumeName);
+    checkSnapshotName(name, "name");
+    // An earlier call may have removed it by a swap that is not durable yet.
+    const { snapshots = [] } = (await history.manifests.durable()).manifest;
+    const snapshot = snapshots.find((each) => each.name === name && ["", String(each.id)].includes(snapshotId));
+    if (!snapshot) return {};
+    const { path } = snapshot;
+    audit?.concerns([path]);
+    if (!rights.mayReadIn(path)) return {};
+    rights.admitNeeds([{ action: "delete", path, field: "name", extent: "tree" }], {});
+    return (await history.snapshotting.delete(snapshot)) ? { snapshot: toSnapshot(snapshot, rights) } : {};
+  },
+});
