@@ -29,7 +29,7 @@ import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
 import type { Copies } from "./file-ops/copies.js";
-import type { Gate, Mutations } from "./mutations.js";
+import type { Mutations } from "./mutations.js";
 import type { Reading } from "./reading.js";
 
 /** What became of the changes that were under way when a replica began to drain. */
@@ -51,7 +51,7 @@ export interface Drains {
 export interface ApiDependencies {
   readonly volumeName: string;
   readonly limits: Config;
-  readonly replica: Gate & Drains;
+  readonly replica: Drains;
   /** Aborted when this replica gives up the changes that have not reached the journal. */
   readonly aborting: AbortSignal;
   readonly incarnation: Incarnation;

@@ -1,6 +1,7 @@
 /** What the RPCs about restores, captures and tree jobs share. */
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Status } from "#rpc/status_pb.js";
 import type { JobLogEntry, JobRequest, JobView } from "../jobs/job.js";
 import { isJobId } from "../jobs/job-store.js";
 import type { Jobs, MayFollow } from "../jobs/jobs.js";
@@ -55,4 +56,5 @@ export const toJobFields = ({ job, status }: JobView<JobRequest, JobLogEntry>, r
   takeovers: status.takeovers,
 });
 
-export const toShownError = (error: StoredError, rights: Rights) => toStatus(shownStored(errorOf(error), rights));
+export const toShownError = (error: StoredError, rights: Rights): Status =>
+  toStatus(shownStored(errorOf(error), rights));

@@ -16,8 +16,7 @@ import type { Export } from "../restore/tar/exports.js";
 import { ContentCorruptError, readHandle, type Store } from "../storage/objects/store.js";
 import { codeOf, type Handle } from "../volume/volume.js";
 import type { Several } from "./grpc/answer-stream.js";
-import { canonicalPath } from "./grpc/canonical-path.js";
-import { checkPosition, refuse } from "./grpc/fields.js";
+import { canonicalPath, checkPosition, refuse } from "./grpc/fields.js";
 import { toFileInfo, toRevision } from "./grpc/messages.js";
 
 /** A read up to this size never waits for memory. */

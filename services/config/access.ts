@@ -1,9 +1,7 @@
 /** The settings that say who can reach a replica, how it knows its callers, and how it records and limits them. */
 import { z } from "zod";
 import { addressProblem, isLocal } from "./address.js";
-import { file, flag, list, number } from "./fields.js";
-
-const DAY_MS = 24 * 3_600_000;
+import { DAY_MS, file, flag, list, number } from "./fields.js";
 
 const address = z.string().superRefine((value, context) => {
   const message = addressProblem(value);

@@ -4,6 +4,8 @@ import { toWholeNumber } from "./value.js";
 
 export const KiB = 1024;
 export const MiB = 1024 * KiB;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 24 * HOUR_MS;
 
 export const number = (value: number, min: number, max: number, reason: string) =>
   z.preprocess(toWholeNumber, z.number().int().min(min).max(max)).default(value).describe(reason);

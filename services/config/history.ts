@@ -1,7 +1,5 @@
 /** The settings of compaction. Retention policies are kept on the volume, so that all replicas apply the same. */
-import { file, MiB, number } from "./fields.js";
-
-const HOUR_MS = 3_600_000;
+import { file, HOUR_MS, MiB, number } from "./fields.js";
 
 export const historySettings = {
   compactMs: number(

@@ -1,9 +1,7 @@
 /** The settings of the mirror. */
 import path from "node:path";
-import { number, text } from "./fields.js";
+import { DAY_MS, number, text } from "./fields.js";
 import { parseMirrorUrl } from "./mirror-url.js";
-
-const DAY_MS = 24 * 3_600_000;
 
 export const mirrorSettings = {
   // Checked when the mirror is opened: a problem found here would be printed with the value, which may hold a secret.

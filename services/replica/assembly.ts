@@ -10,7 +10,6 @@ import { Index } from "../index/redis/index.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
-import type { Mirror } from "../mirror/mirror.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
@@ -33,13 +32,13 @@ import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
 import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
-import { buildEngine, type Engine } from "./engine.js";
+import { buildEngine } from "./engine.js";
 import { KeySpace } from "./key-space.js";
 import { buildMirror } from "./mirroring.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
-import { serve } from "./serving.js";
+import { type Served, serve } from "./serving.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
 
@@ -47,15 +46,11 @@ import { assertServable } from "./storage.js";
 const CLOCK_MS = 50;
 
 /** The parts that `Replica` starts, watches and stops. */
-export interface Components extends Readonly<ReturnType<typeof serve>> {
-  readonly engine: Engine;
+export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly volume: PosixVolume;
-  readonly notices: Notices;
-  readonly monitoring: Monitoring;
   readonly redis: Servers;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
-  readonly mirror: Mirror | undefined;
 }
 
 /** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
@@ -218,16 +213,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   failures.recordIn(incidents);
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });
-  parts = {
-    engine,
-    volume,
-    notices,
-    monitoring,
-    redis,
-    keySpace,
-    files,
-    mirror,
-    ...serve({ engine, notices, monitoring, mirror }, config, log, state, access),
-  };
+  const served = { engine, notices, monitoring, mirror };
+  parts = { ...served, volume, redis, keySpace, files, ...serve(served, config, log, state, access) };
   return parts;
 }

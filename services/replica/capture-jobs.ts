@@ -13,19 +13,12 @@ import type { Engine } from "./engine.js";
 
 const METHOD = "CaptureService/StartCapture";
 
-export interface Capturing {
-  readonly jobs: CaptureJobs;
-  readonly schedules: ScheduleStore;
-  readonly dueCaptures: DueCaptures;
-  readonly status: Status;
-}
-
 /** Joins capture jobs and their schedules to the engine, the policies, the audit trail, incidents and metrics. */
 export function buildCapturing(
   engine: Engine,
   limits: Config,
   options: JobAccess & { readonly incidents: Incidents; readonly log: Logger },
-): Capturing {
+) {
   const { trail, incidents, log } = options;
   const store = new JobStore(engine.volume, CAPTURES);
   const schedules = new ScheduleStore(store);

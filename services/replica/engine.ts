@@ -133,7 +133,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
     },
   });
-  const { writer, archive, journals, openOperations, checkpoints, batons, heads, store } = storage;
+  const { writer, archive, journals, openOperations, checkpoints, batons, heads, store, waiting } = storage;
   reserve.neededBytes.subscribe(() =>
     neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax)),
   );
@@ -146,7 +146,6 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   // Before dead incarnations are closed, which would hide how long the volume was not served.
   if (dependencies.timeNotes) await time.look();
   index.restOn(journals);
-  const { waiting } = storage;
   const resolver = new Resolver(volume, journals);
   const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
   batons.seemsLost.subscribe((path, operation) => lostBatons.check(path, operation));

@@ -1,6 +1,6 @@
 /** What the log says about a start that has failed: the cause and the way out, and no stack. */
 import path from "node:path";
-import { ListenError } from "../api/grpc/server.js";
+import { ListenError } from "../api/grpc/listen-error.js";
 import { NamedFileError } from "../config/named-files.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
 import { PackKeyError } from "../history/store/locked-packs.js";

@@ -6,7 +6,8 @@ import type { ApiDependencies } from "../api/dependencies.js";
 import { Copies } from "../api/file-ops/copies.js";
 import { fileOpsService } from "../api/file-ops/service.js";
 import { Calls } from "../api/grpc/call.js";
-import { Server, type Services } from "../api/grpc/server.js";
+import { Server } from "../api/grpc/server.js";
+import type { Services } from "../api/grpc/services.js";
 import { historyService } from "../api/history/service.js";
 import { lockService } from "../api/locks/service.js";
 import { Mutations } from "../api/mutations.js";
@@ -40,7 +41,7 @@ import { buildTreeJobs } from "./tree-jobs.js";
 const TREE_ENTRIES_MAX = 1000;
 
 /** The parts behind the handlers. */
-interface Served {
+export interface Served {
   readonly engine: Engine;
   readonly notices: Notices;
   readonly monitoring: Monitoring;

@@ -11,7 +11,7 @@ import {
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { LockScope } from "#gen/lock_service_pb.js";
 import { type Need, type Row, RPC_TABLE } from "../../services/access/rpc-table.js";
-import { SERVICES } from "../../services/api/grpc/server.js";
+import { SERVICES } from "../../services/api/grpc/services.js";
 
 const rowOf = ({ parent, localName }: DescMethod): Row<Message> | undefined =>
   (RPC_TABLE as Readonly<Record<string, Readonly<Record<string, Row<never>>>>>)[parent.typeName]?.[

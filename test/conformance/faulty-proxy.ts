@@ -3,7 +3,7 @@ import type { ServerHttp2Stream } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
-import { SERVICES } from "../../services/api/grpc/server.js";
+import { SERVICES } from "../../services/api/grpc/services.js";
 import { alteredMessages, restated, statusOf } from "./altered.js";
 import { type Fault, faultSchema } from "./fault.js";
 import { Relay } from "./relay.js";

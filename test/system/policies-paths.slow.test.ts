@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { type DescField, type DescMessage, type DescMethod, fromJson, type JsonObject } from "@bufbuild/protobuf";
 import { status } from "@grpc/grpc-js";
 import type { WriteFilesResponse } from "#gen/file_ops_service_pb.js";
-import { SERVICES } from "../../services/api/grpc/server.js";
+import { SERVICES } from "../../services/api/grpc/services.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { type Caller, Guarded } from "./guarded.js";

@@ -5,7 +5,7 @@ import { CaptureService } from "#gen/capture_service_pb.js";
 import type { WriteFilesResponse } from "#gen/file_ops_service_pb.js";
 import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { TreeJobAction, TreeService } from "#gen/tree_service_pb.js";
-import { SERVICES } from "../../services/api/grpc/server.js";
+import { SERVICES } from "../../services/api/grpc/services.js";
 import { OF_THE_PAST } from "../past/calls.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask, type Call } from "../support/raw.js";

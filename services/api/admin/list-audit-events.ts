@@ -7,12 +7,11 @@ import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
 import { shortNameOf } from "../grpc/method-kind.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
-import { SERVICES } from "../grpc/server.js";
 import type { Handler } from "../grpc/services.js";
+import { SERVICES } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
 
 /** How many entries one page searches, so that a rare match does not make a call take minutes. */

@@ -1,8 +1,7 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { CaptureSchedule } from "#gen/capture_service_pb.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { toListed, toSchedule } from "./messages.js";
 import { readTree } from "./tree.js";

@@ -1,7 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume } from "../grpc/fields.js";
-import { checkGlobs } from "../recovery/start-restore.js";
+import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
 
 interface Named {
   readonly volume: string;

@@ -15,8 +15,7 @@ import { codeOf, type Name, NotPlainError, type Stat, unless } from "../../volum
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
-import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, canonicalPath, checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import { toResult } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";

@@ -1,6 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
+import { canonicalPath, checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { checkTarget } from "./move-file.js";
 

@@ -2,8 +2,7 @@
 import type { AppendFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
+import { canonicalPath, checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import type { Mutations } from "../mutations.js";
 
 /** A change of one path, without what the request's options contain. */

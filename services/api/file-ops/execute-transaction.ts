@@ -17,8 +17,8 @@ import type { Revisions } from "../../read/query/revisions.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, sizeOf } from "../grpc/answer-size.js";
 import type { CallContext } from "../grpc/call.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
 import {
+  canonicalPath,
   checkMode,
   checkPosition,
   checkSha256,

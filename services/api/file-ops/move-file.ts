@@ -6,8 +6,7 @@ import type { TreeEntry } from "../../read/query/tree.js";
 import { changeOfTree } from "../../trees/expansion.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
+import { canonicalPath, checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 

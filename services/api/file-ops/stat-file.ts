@@ -1,6 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 

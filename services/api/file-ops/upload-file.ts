@@ -26,8 +26,8 @@ import { requestSha256 } from "../../write/pipeline/request-digest.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
 import {
+  canonicalPath,
   checkMode,
   checkPosition,
   checkRequestId,
@@ -134,7 +134,7 @@ export class UploadFile {
     const first = message && this.checkChunk(message, undefined, path);
     // Checked before the upload is taken over: a call that only asks how far it got must not end the stream that sends.
     const refusal = refusalOf(wanted, first, await uploads.heldBytes(identity));
-    if (refusal) return (await this.earlier(wanted)) ?? fail(refusal);
+    if (refusal) return await this.earlier(wanted, refusal);
     return await uploads.resume(identity, context.rights.permit(context.caller), signal, async (upload) => {
       // Checked again: another stream may have changed the upload meanwhile.
       const late = refusalOf(wanted, first, upload.sizeBytes);
@@ -190,8 +190,7 @@ export class UploadFile {
     // A change that the pipeline refuses takes the bytes with it. Refused here, they stay for another try.
     const refusal = await this.refusalByPrecondition(wanted);
     if (refusal) {
-      const earlier = await this.earlier(wanted, source.sha256);
-      if (!earlier) throw refusal;
+      const earlier = await this.earlier(wanted, refusal, source.sha256);
       upload.drop();
       return earlier;
     }
@@ -217,14 +216,14 @@ export class UploadFile {
 
   /**
    * The result of an earlier call with this request id whose answer was lost. Its bytes are gone, and need not be sent
-   * again. `sha256` is the digest of the content, if it is known.
+   * again. Throws `refusal` if there was no such call. `sha256` is the digest of the content, if it is known.
    */
-  private async earlier(wanted: UploadRequest, sha256?: Uint8Array): Promise<MutationResult | undefined> {
+  private async earlier(wanted: UploadRequest, refusal: unknown, sha256?: Uint8Array): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
     const request = { ...options, identity: context.caller.identity };
     const record = await acrossMove(options.lockWaitMs, context.signal, () => this.outcomes.find(request, path));
-    const content = record && changeOf(record, path)?.content;
-    if (!record) return undefined;
+    if (!record) throw refusal;
+    const content = changeOf(record, path)?.content;
     const known = sha256 ?? (header.sha256.length > 0 ? header.sha256 : content?.sha256);
     const source = { from: "bytes" as const, bytes: new Uint8Array(), sha256: known ?? new Uint8Array() };
     const { precondition } = options;
@@ -292,10 +291,6 @@ function refusalOf(
         uploadOffset: heldBytes,
       })
     : undefined;
-}
-
-function fail(error: Error): never {
-  throw error;
 }
 
 export const uploadFile = ({ mutations, outcomes, limits }: ApiDependencies): Handler<"uploadFile"> => {

@@ -1,6 +1,5 @@
-import { createHash } from "node:crypto";
 import type { ApiDependencies } from "../dependencies.js";
-import { checkMode, checkSha256, checkUpdateTime, refuse } from "../grpc/fields.js";
+import { checkMode, checkSha256, checkUpdateTime, refuse, sha256Of } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { fromEdit } from "./edits.js";
 
@@ -20,7 +19,7 @@ export const writeFile =
     using _held = mutations.hold(request.data.length, context);
     const small = request.data.length <= mutations.limits.inlineBytesMax;
     if (small) {
-      const sha256 = createHash("sha256").update(request.data).digest();
+      const sha256 = sha256Of(request.data);
       checkSha256(request.sha256, sha256, path);
       const source = { from: "bytes" as const, bytes: request.data, sha256 };
       const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs, hasDigest }, options, context);

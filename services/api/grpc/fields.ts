@@ -1,10 +1,18 @@
 import { createHash } from "node:crypto";
 import { type Duration, durationMs, type Timestamp } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "#gen/common_pb.js";
-import { ArgumentInvalidError, ChecksumMismatchError, VolumeUnknownError } from "../../errors/index.js";
+import type { Config } from "../../config/config.js";
+import {
+  ArgumentInvalidError,
+  ChecksumMismatchError,
+  PathInvalidError,
+  VolumeUnknownError,
+} from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isConditional, type Precondition } from "../../model/operation-request.js";
+import { type FilePath, problemOfPath } from "../../model/path.js";
+import { TreeGlobs } from "../../read/query/tree-globs.js";
 
 // Each function here reads a field that several requests have. It throws INVALID_ARGUMENT for what the protos forbid.
 
@@ -26,27 +34,19 @@ const LABEL_KEY_MAX = 64;
 const LABEL_VALUE_MAX = 256;
 
 /** Reads MutationOptions. */
-export function fromOptions(
-  options: v1.MutationOptions | undefined,
-  limits: { readonly lockWaitMs: number; readonly lockWaitMsMax: number },
-): Options {
-  const lockId = options?.lockId ?? "";
+export function fromOptions(options: v1.MutationOptions | undefined, limits: Config): Options {
   return {
     requestId: checkRequestId(options?.requestId ?? "", "options.request_id"),
     validateOnly: options?.validateOnly ?? false,
     precondition: fromPrecondition(options?.precondition, "options.precondition"),
     lockWaitMs: checkLockWait(options?.lockWait, limits, "options.lock_wait"),
-    underLock: lockId === "" ? undefined : checkLockId(lockId, "options.lock_id"),
+    underLock: readLockId(options?.lockId ?? "", "options.lock_id"),
     priority: checkPriority(options?.priority ?? 0, "options.priority"),
     labels: checkLabels(options?.labels ?? {}, "options.labels"),
   };
 }
 
-export function checkLockWait(
-  wait: Duration | undefined,
-  limits: { readonly lockWaitMs: number; readonly lockWaitMsMax: number },
-  field: string,
-): number {
+export function checkLockWait(wait: Duration | undefined, limits: Config, field: string): number {
   const lockWaitMs = wait ? durationMs(wait) : limits.lockWaitMs;
   // A negative time of less than a millisecond is zero milliseconds, but still negative.
   const isNegative = lockWaitMs < 0 || (wait?.nanos ?? 0) < 0;
@@ -140,3 +140,27 @@ export function refuse(field: string, problem: string): never {
 export function refuseConditions(precondition: Precondition, field: string): void {
   if (isConditional(precondition)) refuse(field, "must be unset: a directory has no etag and no revision to compare");
 }
+
+/** Checks that `text` is a path in its one spelling (I13); anything else is refused, never converted. */
+export function canonicalPath(text: string, field = "path"): FilePath {
+  const problem = problemOfPath(text);
+  if (problem) throw new PathInvalidError({ field, problem });
+  return text as FilePath;
+}
+
+/** As `canonicalPath`, with "" for the root of the volume. */
+export const canonicalDirectory = (text: string, field = "path"): FilePath | "" =>
+  text === "" ? "" : canonicalPath(text, field);
+
+const GLOBS_MAX = 100;
+const GLOB_LENGTH_MAX = 1024;
+
+export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
+  if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
+  if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
+    refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
+  await TreeGlobs.check(globs, field);
+  return globs;
+}
+
+export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));

@@ -6,11 +6,9 @@ import type { Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { Restores } from "../../restore/restores.js";
-import { refuse } from "./fields.js";
+import { refuse, SECONDS_MIN } from "./fields.js";
 import type { Rights } from "./rights.js";
 
-/** The year 1, where timestamps begin. */
-const SECONDS_MIN = -62_135_596_800n;
 /** The clocks of callers and replicas differ a little. A time further ahead than this is a mistake. */
 const FUTURE_MS_MAX = 60_000;
 const SNAPSHOT_NAME = /^[A-Za-z0-9][A-Za-z0-9._:+@-]{0,127}$/;

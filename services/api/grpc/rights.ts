@@ -7,8 +7,7 @@ import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/event-loop.js";
 import { type FilePath, isWithin, parentOf } from "../../model/path.js";
-import { canonicalDirectory } from "./canonical-path.js";
-import { checkLabels, refuse } from "./fields.js";
+import { canonicalDirectory, checkLabels, refuse } from "./fields.js";
 import { streamsRequests } from "./method-kind.js";
 
 /**

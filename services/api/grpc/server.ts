@@ -17,8 +17,6 @@ import { SERVICE_BY_KEY, SERVICES, type Services } from "./services.js";
 import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
 
-export { ListenError, SERVICES, type Services };
-
 /** How long the last answers get to be sent. */
 const DISCONNECT_MS = 50;
 const KEEPALIVE_MS = 30_000;
@@ -40,9 +38,7 @@ export class Server {
   /** Of all addresses but Unix sockets, whose files say who may connect. */
   private readonly credentials: grpc.ServerCredentials;
   private readonly narrowWindows: () => void;
-  private readonly health = new HealthImplementation(
-    Object.fromEntries(["", ...SERVICES.map((service) => service.typeName)].map((name) => [name, "NOT_SERVING"])),
-  );
+  private readonly health = new HealthImplementation();
 
   constructor(
     readonly calls: Calls,
@@ -71,6 +67,7 @@ export class Server {
       this.server.addService(definitionOf(service), calls.implement(service, handlers));
       routes.push(...routesOf(service, handlers));
     }
+    this.setServing(false);
     this.setPublished(true);
     this.health.addToServer(this.server);
     this.health.addToServer(this.healthServer);

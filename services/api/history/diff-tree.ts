@@ -3,8 +3,7 @@ import { type DiffEntry, DiffEntrySchema, DiffKind } from "#gen/history_service_
 import { Patch } from "../../past/patch.js";
 import { type Difference, TreeDiff } from "../../past/tree-diff.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";

@@ -2,8 +2,7 @@ import { drawFor } from "../../access/call-memory.js";
 import { batchesOf } from "../../model/each.js";
 import { type Row, TreeUsage } from "../../past/tree-usage.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 
 /** So many rows fit into a message, also with the longest paths. */

@@ -11,7 +11,7 @@ import { checkName, fromTargets, fromTtl, toHeldLock } from "./messages.js";
 const NAME_LENGTH_MAX = 128;
 
 export const acquireLock =
-  ({ volumeName, limits, clientLocks, replica }: ApiDependencies): Handler<"acquireLock"> =>
+  ({ volumeName, limits, clientLocks, mutations }: ApiDependencies): Handler<"acquireLock"> =>
   async (request, { caller, rights, signal, traceId, facts }) => {
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);
@@ -22,8 +22,7 @@ export const acquireLock =
     const name = checkName(request.ownerName, NAME_LENGTH_MAX, "owner_name");
     const session = checkName(request.session, NAME_LENGTH_MAX, "session");
     const labels = checkLabels(request.labels, "labels");
-    const refusal = replica.refusal();
-    if (refusal) throw refusal;
+    mutations.enter();
     const requestId = given || randomUUID();
     facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
     const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];

@@ -3,8 +3,7 @@ import { comparePlaces, type Listed, listing, placeOf } from "../../locks/client
 import { everyone } from "../../locks/client-locks/seen.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";

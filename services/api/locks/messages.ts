@@ -9,8 +9,7 @@ import type { Owner } from "../../locks/leases/entry.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { Target } from "../../locks/leases/target.js";
 import { type FilePath, isWithin, treesAbove } from "../../model/path.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { refuse } from "../grpc/fields.js";
+import { canonicalDirectory, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 
 const SCOPES: Record<Target["scope"], v1.LockScope> = { path: v1.LockScope.PATH, subtree: v1.LockScope.SUBTREE };

@@ -1,13 +1,53 @@
+/** The RPCs of the caller that holds a lock. */
+import type { Need } from "../../access/rpc-table.js";
 import type { LockRecord } from "../../locks/client-locks/record.js";
 import type { LockRecords } from "../../locks/client-locks/records.js";
+import type { Target } from "../../locks/leases/target.js";
 import type { LeaseId } from "../../model/operation.js";
+import { acrossMove } from "../../redis/moves.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
+import { checkLockId } from "../grpc/fields.js";
+import type { Handler } from "../grpc/services.js";
+import { fromTtl, toHeldLock } from "./messages.js";
+
+const needOf = ({ path, scope }: Target): Need => ({
+  action: "lock",
+  path,
+  field: "lock_id",
+  extent: scope === "subtree" ? "tree" : "path",
+});
+
+export const renewLock =
+  ({ volumeName, limits, clientLocks }: ApiDependencies): Handler<"renewLock"> =>
+  async (request, context) => {
+    const lockId = checkLockId(request.lockId);
+    const ttlMs = fromTtl(request.ttl, limits);
+    const own = await ownLock(clientLocks.records, lockId, context);
+    // Otherwise a caller that has lost the right could keep others out for ever.
+    if (own) context.rights.admitNeeds(own.entry.targets.map(needOf), own.labels);
+    const lock = await acrossMove(limits.lockWaitMs, context.signal, () =>
+      clientLocks.renew(lockId, ttlMs, context.caller.identity),
+    );
+    return { lock: toHeldLock(volumeName, lock) };
+  };
+
+export const releaseLock =
+  ({ limits, clientLocks }: ApiDependencies): Handler<"releaseLock"> =>
+  async (request, context) => {
+    const lockId = checkLockId(request.lockId);
+    if (context.audit) await ownLock(clientLocks.records, lockId, context);
+    const released = await acrossMove(limits.lockWaitMs, context.signal, () =>
+      clientLocks.release(lockId, context.caller.identity),
+    );
+    return { released };
+  };
 
 /**
  * The caller's lock with this id, if policies or the audit trail need it. The trail learns its paths, and that the call
  * is refused when the lock is another's.
  */
-export async function ownLock(
+async function ownLock(
   records: LockRecords,
   lockId: LeaseId,
   { caller, rights, audit }: CallContext,

@@ -5,8 +5,7 @@ import { acquireLock } from "./acquire-lock.js";
 import { breakLock } from "./break-lock.js";
 import { getWaitGraph } from "./get-wait-graph.js";
 import { listLocks } from "./list-locks.js";
-import { releaseLock } from "./release-lock.js";
-import { renewLock } from "./renew-lock.js";
+import { releaseLock, renewLock } from "./own-lock.js";
 import { watchLocks } from "./watch-locks.js";
 
 /** The handlers of LockService. */

@@ -4,8 +4,7 @@ import { LockEventKind, WatchLocksResponseSchema } from "#gen/lock_service_pb.js
 import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { isWanted, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRow } from "./seen.js";

@@ -3,11 +3,9 @@ import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { drawFor } from "../../access/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
-import { checkGlobs } from "./start-restore.js";
 
 export function exportTree(dependencies: ApiDependencies): Handler<"exportTree"> {
   const { mutations, exports, reading, history, incarnation } = dependencies;

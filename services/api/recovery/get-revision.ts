@@ -1,6 +1,5 @@
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume } from "../grpc/fields.js";
+import { canonicalPath, checkPosition, checkVolume } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 import { markPinned } from "./pins.js";

@@ -6,12 +6,20 @@ import { drawFor } from "../../access/call-memory.js";
 import { ChecksumMismatchError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
+import {
+  canonicalDirectory,
+  checkLabels,
+  checkPriority,
+  checkRequestId,
+  checkSha256,
+  checkVolume,
+  readLockId,
+  refuse,
+} from "../grpc/fields.js";
 import { nextMessage } from "../grpc/next-message.js";
 import type { Handler } from "../grpc/services.js";
 import { toRestore } from "./messages.js";
-import { readLockId, readOverwrite } from "./start-restore.js";
+import { readOverwrite } from "./start-restore.js";
 
 export function importTree(dependencies: ApiDependencies): Handler<"importTree"> {
   return async (requests, context) => {

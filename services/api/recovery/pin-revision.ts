@@ -1,8 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { isConditional } from "../../model/operation-request.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
+import { canonicalPath, checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 

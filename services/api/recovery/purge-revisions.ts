@@ -3,8 +3,7 @@ import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#
 import { BackupVersionError, PathNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fitting, Room } from "../grpc/answer-size.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalPath, checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { toRanges } from "./retention-policies.js";
 

@@ -6,8 +6,7 @@ import type { Policy } from "../../history/manifest/policy.js";
 import type { RemovedRun } from "../../history/retention/removals.js";
 import type { FilePath } from "../../model/path.js";
 import type { Restores } from "../../restore/restores.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkPosition, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkPosition, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 
 const POLICIES_MAX = 1000;

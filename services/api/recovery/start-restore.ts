@@ -6,22 +6,27 @@ import {
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
 import { type FilePath, isWithin } from "../../model/path.js";
-import { TreeGlobs } from "../../read/query/tree-globs.js";
 import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
-import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
-import { checkLabels, checkLockId, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import {
+  canonicalDirectory,
+  canonicalPath,
+  checkGlobs,
+  checkLabels,
+  checkPriority,
+  checkRequestId,
+  checkVolume,
+  readLockId,
+  refuse,
+} from "../grpc/fields.js";
 import { type PointParts, readSnapshot, readTime } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { followedBy } from "../jobs.js";
 import { askedOf, toRestore } from "./messages.js";
-
-const GLOBS_MAX = 100;
-const GLOB_LENGTH_MAX = 1024;
 
 const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
   [OverwritePolicy.UNSPECIFIED]: "always",
@@ -33,8 +38,6 @@ const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
 
 export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy"): Overwrite =>
   POLICIES[policy] ?? refuse(field, "is a value that this server does not know");
-
-export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
 
 export const startRestore =
   ({ mutations, restores, history }: ApiDependencies): Handler<"startRestore"> =>
@@ -175,14 +178,6 @@ async function readPoint(request: StartRestoreRequest, path: FilePath | "", part
   if (point.case !== "asOfTime")
     refuse("point", "is needed: as_of_time, as_of_operation, as_of_snapshot, undo or plan_id");
   return { asOfMs: readTime(point.value, "as_of_time") };
-}
-
-export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
-  if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
-  if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
-    refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
-  await TreeGlobs.check(globs, field);
-  return globs;
 }
 
 const isNested = (left: string, right: string): boolean =>

@@ -3,8 +3,7 @@ import { VerifyProblem, type VerifyStoreResponseSchema } from "#gen/recovery_ser
 import { DrainingError, PathNotFoundError } from "../../errors/index.js";
 import type { VerifyEvent } from "../../integrity/verify/verifier.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 

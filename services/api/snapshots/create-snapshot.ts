@@ -6,11 +6,9 @@ import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
 import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
-import { checkGlobs, readLockId } from "../recovery/start-restore.js";
 import { toSnapshot } from "./messages.js";
 import { SnapshotRun } from "./snapshot-run.js";
 

@@ -1,7 +1,6 @@
 import { isWithin } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { canonicalDirectory } from "../grpc/canonical-path.js";
-import { checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { checkSnapshotName, findSnapshot } from "../grpc/point.js";
 import type { Services } from "../grpc/services.js";
 import { toSnapshot } from "./messages.js";

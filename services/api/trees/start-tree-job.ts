@@ -3,10 +3,16 @@ import { isBelow } from "../../model/path.js";
 import type { TreeWork } from "../../trees/jobs/job.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
-import { checkLabels, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import {
+  canonicalPath,
+  checkLabels,
+  checkPriority,
+  checkRequestId,
+  checkVolume,
+  readLockId,
+  refuse,
+} from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { readLockId } from "../recovery/start-restore.js";
 import { toTreeJob } from "./messages.js";
 
 export const startTreeJob =

@@ -9,8 +9,8 @@ import type { FilePath } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { fromAttributes } from "../file-ops/set-attributes.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
 import {
+  canonicalPath,
   checkMode,
   checkPosition,
   checkUpdateTime,

@@ -5,13 +5,12 @@ import { TLSSocket } from "node:tls";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { encoderOf } from "../grpc/chunk-frame.js";
 import { Undecoded, Unreadable } from "../grpc/definition.js";
-import type { EncodedMessage } from "../grpc/frames.js";
+import { type EncodedMessage, HEAD_BYTES } from "../grpc/frames.js";
 import type { Session, UnaryCallback, Wire, WireStatus } from "../grpc/wire.js";
 
 export const GRPC_WEB = "application/grpc-web+proto";
 
-/** Each frame begins with a flag and its length. */
-const HEAD_BYTES = 5;
+/** The flags with which frames begin. */
 const MESSAGE = 0;
 const TRAILERS = 0x80;
 /** How long the answer on a connection gets that is to be closed. HTTP/1.1 has one at a time. */
