@@ -8,6 +8,15 @@ import { Primary } from "./primary.js";
 
 export type Connect = (url: string, options: RedisOptions) => Redis;
 
+/** A frozen server must cost one timeout, not a hang: no queue, no resending, no retries inside the client. */
+export const failingFast = (commandTimeout: number): RedisOptions => ({
+  commandTimeout,
+  enableOfflineQueue: false,
+  maxRetriesPerRequest: 0,
+  autoResendUnfulfilledCommands: false,
+  retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
+});
+
 /** How long a socket may take to close in order: the default of ioredis. */
 const DISCONNECT_MS = 2_000;
 

@@ -8,8 +8,18 @@ export class Gathering {
 
   constructor(private readonly client: Redis) {}
 
-  /** Must be called before each command. */
-  begin(): void {
+  /** Runs a Lua script, which gets `key` as its only key. Its text is sent only to a server that lacks it. */
+  async evaluate(sha1: string, text: string, key: string, args: (string | number | Buffer)[]): Promise<unknown> {
+    this.begin();
+    try {
+      return await this.client.evalsha(sha1, 1, key, ...args);
+    } catch (error) {
+      if (!(error instanceof Error && error.message.startsWith("NOSCRIPT"))) throw error;
+      return await this.client.eval(text, 1, key, ...args);
+    }
+  }
+
+  private begin(): void {
     const { stream } = this.client;
     if (this.isUnderWay || !stream?.cork) return;
     this.isUnderWay = true;

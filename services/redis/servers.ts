@@ -11,6 +11,7 @@ import {
 import type { DependencyReport } from "../model/dependency-report.js";
 import { until } from "../model/waiting.js";
 import type { Connect } from "./connecting.js";
+import { failingFast } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 
 const RETRY_MS = 500;
@@ -51,13 +52,7 @@ export class Servers {
   ) {
     const { redisUrls, indexUrl, timeoutMs } = limits;
     for (const url of new Set([indexUrl, ...redisUrls])) {
-      const client = connect(url, {
-        commandTimeout: timeoutMs,
-        enableOfflineQueue: false,
-        maxRetriesPerRequest: 0,
-        autoResendUnfulfilledCommands: false,
-        retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
-      });
+      const client = connect(url, failingFast(timeoutMs));
       const each: Watched = { url, client, isEvicting: false, silences: 0 };
       client.on("error", (error) => Object.assign(each, { error }));
       client.on("ready", () => Object.assign(each, { error: undefined }));

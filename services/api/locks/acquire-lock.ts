@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from "node:crypto";
-import { pathOf } from "../../locks/client-locks/client-locks.js";
+import { pathOf } from "../../locks/client-locks/seen.js";
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { ApiDependencies } from "../dependencies.js";

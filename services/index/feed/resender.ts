@@ -1,13 +1,8 @@
 import type { IncarnationId } from "../../model/operation.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { Index } from "../redis/index.js";
+import type { Announcer } from "./announcer.js";
 import type { Tails } from "./tails.js";
-
-/** The part of the announcer that this uses. */
-export interface Teller {
-  forgotten(): Promise<number | undefined>;
-  remembered(confirm: () => Promise<boolean>): Promise<void>;
-}
 
 /**
  * Sends again what Redis lost when it went back in time: it restarted or failed over without the last writes, and still looks complete. Each
@@ -22,13 +17,13 @@ export class Resender {
     private readonly index: Index,
     private readonly journals: Journals,
     private readonly own: IncarnationId,
-    private readonly teller: Teller,
+    private readonly announcer: Announcer,
     private readonly tails: Tails,
   ) {}
 
   /** Checks whether Redis has lost batches, and indexes them again. Returns how many records that took. */
   async look(): Promise<number> {
-    const from = await this.teller.forgotten();
+    const from = await this.announcer.forgotten();
     if (from === undefined) return await this.lookAtEnded();
     const run = await this.index.run();
     const builtIn = await this.index.builtIn();
@@ -40,7 +35,7 @@ export class Resender {
       records += await this.tails.indexAll();
     }
     // If Redis has restarted meanwhile, it may have lost these records again. Then the next look repeats this.
-    await this.teller.remembered(async () => (await this.index.run()) === run);
+    await this.announcer.remembered(async () => (await this.index.run()) === run);
     return records;
   }
 

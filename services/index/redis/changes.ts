@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
+import type { Line } from "./line.js";
 
 /**
  * A position in the log of changes. Its numbers have no gaps, but are valid only within one build of the index and one
@@ -51,15 +52,15 @@ const sequenceOf = (id: string | undefined): number => Number.parseInt(id ?? "0"
 /** Reads the log of changes over one connection. */
 export class ChangesReader {
   constructor(
-    protected readonly redis: Redis,
-    private readonly logKey: string,
-    private readonly readyKey: string,
-    private readonly ask: <T>(call: () => Promise<T>) => Promise<T>,
+    private readonly line: Line,
+    protected readonly redis: Redis = line.redis,
+    /** Resolves when a connection of its own has opened, or has failed to. */
+    private readonly tried?: Promise<unknown>,
   ) {}
 
   /** The end of the log; undefined while the index is missing. */
   async end(): Promise<FeedPosition | undefined> {
-    const pipeline = this.redis.pipeline().call("XREVRANGE", this.logKey, "+", "-", "COUNT", "1");
+    const pipeline = this.redis.pipeline().call("XREVRANGE", this.line.key("changes"), "+", "-", "COUNT", "1");
     const { answer, generation, run } = await this.read(pipeline as Pipeline);
     if (!generation) return undefined;
     return { generation, run, sequence: sequenceOf((answer as Reply[] | null)?.[0]?.[0]) };
@@ -72,7 +73,9 @@ export class ChangesReader {
   async after(from: FeedPosition, count: number, blockMs = 0): Promise<ChangesPage | undefined> {
     const wait = blockMs > 0 ? ["BLOCK", String(blockMs)] : [];
     const id = `${from.sequence}-0`;
-    const pipeline = this.redis.pipeline().call("XREAD", "COUNT", String(count), ...wait, "STREAMS", this.logKey, id);
+    const pipeline = this.redis
+      .pipeline()
+      .call("XREAD", "COUNT", String(count), ...wait, "STREAMS", this.line.key("changes"), id);
     // The generation is read after the changes: if it is still the same, they belong to it.
     const { answer, generation, run } = await this.read(pipeline as Pipeline);
     if (generation !== from.generation || run !== from.run) return undefined;
@@ -88,9 +91,10 @@ export class ChangesReader {
     };
   }
 
-  private read(pipeline: Pipeline): Promise<{ answer: unknown; generation: string | null; run: string }> {
-    return this.ask(async () => {
-      const answers = (await pipeline.get(this.readyKey).info("server").info("replication").exec()) ?? [];
+  private async read(pipeline: Pipeline): Promise<{ answer: unknown; generation: string | null; run: string }> {
+    if (this.tried) await this.tried;
+    return await this.line.ask(async () => {
+      const answers = (await pipeline.get(this.line.key("ready")).info("server").info("replication").exec()) ?? [];
       const failed = answers.find(([error]) => error);
       if (failed) throw failed[0];
       const [answer, generation, ...info] = answers.map(([, value]) => value);

@@ -186,14 +186,12 @@ export class Index {
   }
 
   get roll(): Roll {
-    return new Roll(this.line.prefix, (call) => this.line.ask(call));
+    return new Roll(this.line);
   }
 
   /** Reads the log of changes without waiting. */
   get changes(): ChangesReader {
-    return new ChangesReader(this.line.redis, this.line.key("changes"), this.line.key("ready"), (call) =>
-      this.line.ask(call),
-    );
+    return new ChangesReader(this.line);
   }
 
   /** Reads the log of changes and can wait for more. It has a connection of its own, which the caller must close. */
@@ -201,9 +199,7 @@ export class Index {
     const redis = this.line.openAnother(this.limits.commandTimeoutMs + waitMsMax);
     // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
     const tried = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
-    return new ChangesTail(redis, this.line.key("changes"), this.line.key("ready"), (call) =>
-      tried.then(() => this.line.ask(call)),
-    );
+    return new ChangesTail(this.line, redis, tried);
   }
 
   /** The newest revision of `path` up to which all revisions are indexed; 0 for none. */

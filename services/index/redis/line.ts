@@ -1,10 +1,9 @@
-import type { Redis, RedisOptions } from "ioredis";
+import type { Redis } from "ioredis";
 import { IndexUnavailableError, redisServer } from "../../errors/index.js";
+import { type Connect, failingFast } from "../../redis/connecting.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
 import type { Script } from "./scripts.js";
-
-const isMissingScript = (error: unknown): boolean => error instanceof Error && error.message.startsWith("NOSCRIPT");
 
 /** The connection of the index to Redis, and the names of its keys. */
 export class Line {
@@ -20,7 +19,7 @@ export class Line {
     volumeId: string,
     commandTimeoutMs: number,
     private readonly onError: (error: Error) => void,
-    private readonly connect: (to: string, options: RedisOptions) => Redis,
+    private readonly connect: Connect,
   ) {
     this.prefix = `safefile:{${volumeId}}:`;
     this.redis = this.open(commandTimeoutMs);
@@ -39,14 +38,7 @@ export class Line {
   }
 
   private open(commandTimeout: number): Redis {
-    return this.connect(this.url, {
-      commandTimeout,
-      enableOfflineQueue: false,
-      maxRetriesPerRequest: 0,
-      autoResendUnfulfilledCommands: false,
-      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
-      reconnectOnError: reconnectToPrimary(),
-    });
+    return this.connect(this.url, { ...failingFast(commandTimeout), reconnectOnError: reconnectToPrimary() });
   }
 
   readonly key = (name: string): string => this.prefix + name;
@@ -64,15 +56,7 @@ export class Line {
   }
 
   carryOut(script: Script, ...args: (string | number | Buffer)[]): Promise<unknown> {
-    this.gathering.begin();
-    return this.ask(async () => {
-      try {
-        return await this.redis.evalsha(script.sha1, 1, this.prefix, ...args);
-      } catch (error) {
-        if (!isMissingScript(error)) throw error;
-        return await this.redis.eval(script.text, 1, this.prefix, ...args);
-      }
-    });
+    return this.ask(() => this.gathering.evaluate(script.sha1, script.text, this.prefix, args));
   }
 
   async connected(): Promise<void> {

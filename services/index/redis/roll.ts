@@ -1,5 +1,5 @@
-import type { Redis } from "ioredis";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import type { Line } from "./line.js";
 
 /** Who has used the keys of a volume. */
 export interface Users {
@@ -10,14 +10,11 @@ export interface Users {
 
 /** The hash `members`, by which a copy of a volume sees that these keys are not its own (I19). */
 export class Roll {
-  constructor(
-    private readonly prefix: string,
-    private readonly ask: <T>(call: (redis: Redis) => Promise<T>) => Promise<T>,
-  ) {}
+  constructor(private readonly line: Line) {}
 
   async read(): Promise<Users> {
     const fieldsOf = async (name: string) =>
-      Object.entries(await this.ask((redis) => redis.hgetall(this.prefix + name))).filter(
+      Object.entries(await this.line.ask((redis, key) => redis.hgetall(key(name)))).filter(
         (field): field is [IncarnationId, string] => isIncarnationId(field[0]),
       );
     const [mounts, watermarks] = await Promise.all([fieldsOf("members"), fieldsOf("watermarks")]);
@@ -25,15 +22,15 @@ export class Roll {
   }
 
   async add(incarnation: IncarnationId, mount: string): Promise<void> {
-    await this.ask((redis) => redis.hset(`${this.prefix}members`, incarnation, mount));
+    await this.line.ask((redis, key) => redis.hset(key("members"), incarnation, mount));
   }
 
   /** Keeps request ids from expiring beyond `nowMs`, whatever the clock of Redis says. */
   async trust(nowMs: number): Promise<void> {
-    await this.ask((redis) => redis.hset(`${this.prefix}members`, "time", nowMs));
+    await this.line.ask((redis, key) => redis.hset(key("members"), "time", nowMs));
   }
 
   async remove(incarnations: readonly IncarnationId[]): Promise<void> {
-    if (incarnations.length > 0) await this.ask((redis) => redis.hdel(`${this.prefix}members`, ...incarnations));
+    if (incarnations.length > 0) await this.line.ask((redis, key) => redis.hdel(key("members"), ...incarnations));
   }
 }

@@ -5,11 +5,9 @@ import type { Fence } from "../../storage/protocol/fence.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { Leases } from "../leases/leases.js";
-import { tuplesOf } from "../leases/server.js";
 import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
-import { pathOf } from "./client-locks.js";
 import type { LockRecords } from "./records.js";
-import { askAll, everyone } from "./seen.js";
+import { everyone, pathOf, releaseAll } from "./seen.js";
 
 /** Breaks locks and leases of other callers (BreakLock), and stops the operations under them. */
 export class Breaking {
@@ -33,15 +31,12 @@ export class Breaking {
     const users = lines.filter(({ entry, state }) => entry.under === id && state === "holding");
     const entries = [line, ...users].map(({ entry }) => entry);
     // Watchers get the reason with the event that the lock servers publish.
-    for (const entry of entries) await this.forget(entry, `breaks.${Buffer.from(reason).toString("base64url")}`);
+    const why = `breaks.${Buffer.from(reason).toString("base64url")}`;
+    for (const entry of entries) await releaseAll(this.leases.quorum, entry, why);
     const stopped = await this.stop(entries);
     const broken = { line, record, outcome: outcomeOf([...stopped.values()]), requestId, reason };
     await this.records.mark(id, toBrokenText(broken)).catch(() => undefined); // a repeated call then gets LOCK_LOST
     return { ...broken, isRepeated: false };
-  }
-
-  private async forget({ id, targets }: LockEntry, why: string): Promise<void> {
-    await askAll(this.leases.quorum, pathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
   }
 
   /**

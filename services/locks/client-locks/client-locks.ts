@@ -6,11 +6,11 @@ import { isSameRequest } from "../../model/owned-id.js";
 import { Tally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
-import { type LockRow, textOf, tuplesOf } from "../leases/server.js";
+import { type LockRow, textOf } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
-import { askAll, everyone, look } from "./seen.js";
+import { askAll, everyone, look, pathOf, releaseAll } from "./seen.js";
 
 /** A client's request for a lock. */
 export interface ClientLockRequest {
@@ -191,14 +191,7 @@ export class ClientLocks {
     // A replica may have removed the file and died before it told the lock servers.
     const { entry } = (isLockId(id) && (await look(this.quorum, id, ""))) || { entry: undefined };
     if (!entry?.owner.isClientLock) return false;
-    await askAll(
-      this.quorum,
-      pathOf(entry.targets),
-      "release",
-      id,
-      "releases",
-      JSON.stringify(tuplesOf(entry.targets)),
-    );
+    await releaseAll(this.quorum, entry, "releases");
     return true;
   }
 
@@ -207,10 +200,9 @@ export class ClientLocks {
    * had ended before.
    */
   async end({ entry }: LockRecord, why: string): Promise<LockRow | undefined> {
-    const path = pathOf(entry.targets);
-    const line = await look(this.quorum, entry.id, path);
+    const line = await look(this.quorum, entry.id, pathOf(entry.targets));
     const removed = await this.records.remove([entry.id]);
-    await askAll(this.quorum, path, "release", entry.id, why, JSON.stringify(tuplesOf(entry.targets)));
+    await releaseAll(this.quorum, entry, why);
     return removed.length > 0 ? line : undefined;
   }
 
@@ -275,6 +267,3 @@ export class ClientLocks {
     return removed;
   }
 }
-
-/** The path that errors name. */
-export const pathOf = (targets: readonly Target[]): string => targets[0]?.path || "/";

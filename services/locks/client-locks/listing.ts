@@ -1,3 +1,4 @@
+import { byText } from "../../model/event-loop.js";
 import { isBelow, treesAbove } from "../../model/path.js";
 import { isInTheWay } from "../deadlocks/blockers.js";
 import type { LockRow } from "../leases/server.js";
@@ -42,8 +43,7 @@ function byFirstPath(left: LockRow, right: LockRow): number {
 }
 
 export function comparePlaces(left: readonly [string, string], right: readonly [string, string]): number {
-  const [leftText, rightText] = left[0] === right[0] ? [left[1], right[1]] : [left[0], right[0]];
-  return leftText < rightText ? -1 : leftText > rightText ? 1 : 0;
+  return byText(left[0], right[0]) || byText(left[1], right[1]);
 }
 
 /** The holders that block a waiter. Looks only at its own path, those above it and, for a subtree, those below. */

@@ -1,23 +1,32 @@
 import { LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
+import type { LockEntry } from "../leases/entry.js";
 import type { Quorum } from "../leases/quorum.js";
-import { type LockRow, type LockServer, parseRow, type Reply, type Verb } from "../leases/server.js";
+import { type LockRow, type LockServer, parseRow, tuplesOf, type Verb } from "../leases/server.js";
+import type { Target } from "../leases/target.js";
+import { agreedRow, listServer } from "../leases/view.js";
 
 const PATHS_PER_STEP = 1_000;
 
-/** Asks all lock servers the same. Throws LOCK_UNAVAILABLE when no majority answers. */
-export async function askAll(
-  quorum: Quorum,
-  path: string,
-  verb: Exclude<Verb, "acquire">,
-  ...args: (string | number)[]
-): Promise<Reply[]> {
-  const asked = quorum.servers.map((server) => server.ask(verb, ...args));
-  const answers = await Promise.allSettled(asked);
+/** The path that errors name. */
+export const pathOf = (targets: readonly Target[]): string => targets[0]?.path || "/";
+
+/** Throws LOCK_UNAVAILABLE when no majority answers. */
+async function answersOf<T>(quorum: Quorum, path: string, ask: (server: LockServer) => Promise<T>): Promise<T[]> {
+  const answers = await Promise.allSettled(quorum.servers.map(ask));
   const replies = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
   if (replies.length >= quorum.majority) return replies;
   const failure = answers.find((answer) => answer.status === "rejected");
   throw new LockUnavailableError({ path }, failure?.reason);
+}
+
+/** Asks all lock servers the same. Throws as `answersOf`. */
+export const askAll = (quorum: Quorum, path: string, verb: Exclude<Verb, "acquire">, ...args: (string | number)[]) =>
+  answersOf(quorum, path, (server) => server.ask(verb, ...args));
+
+/** Takes an entry out of all lock tables. Watchers are told `why`. */
+export async function releaseAll(quorum: Quorum, { id, targets }: LockEntry, why: string): Promise<void> {
+  await askAll(quorum, pathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
 }
 
 /** Returns the lease `id` as a majority of the servers has it; undefined when it has ended. */
@@ -27,12 +36,7 @@ export async function look(quorum: Quorum, id: LeaseId, path: string): Promise<L
     const line = found === 1 ? parseRow(id, String(text), Number(leftMs)) : undefined;
     return line?.state === "holding" ? [line] : [];
   });
-  return agreed(lines, quorum.majority);
-}
-
-/** Picks the row with the time for which a majority still has the lease; undefined when no majority has it. */
-function agreed(lines: readonly LockRow[], majority: number): LockRow | undefined {
-  return lines.toSorted((left, right) => right.remainingMs - left.remainingMs)[majority - 1];
+  return agreedRow(lines, quorum.majority);
 }
 
 /**
@@ -40,29 +44,11 @@ function agreed(lines: readonly LockRow[], majority: number): LockRow | undefine
  * minority granted waits at the others. Throws LOCK_UNAVAILABLE when no majority answers.
  */
 export async function everyone(quorum: Quorum): Promise<LockRow[]> {
-  const answers = await Promise.allSettled(quorum.servers.map(linesOf));
-  const told = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-  if (told.length < quorum.majority) {
-    const failure = answers.find((answer) => answer.status === "rejected");
-    throw new LockUnavailableError({ path: "" }, failure?.reason);
-  }
+  const told = await answersOf(quorum, "", (server) => listServer(server, PATHS_PER_STEP));
   const byId = Map.groupBy(told.flat(), ({ entry }) => entry.id);
   return [...byId.values()].flatMap((lines) => {
     const holding = lines.filter(({ state }) => state === "holding");
     const waiting = lines.find(({ state }) => state === "waiting");
-    return agreed(holding, quorum.majority) ?? waiting ?? [];
+    return agreedRow(holding, quorum.majority) ?? waiting ?? [];
   });
-}
-
-async function linesOf(server: LockServer): Promise<LockRow[]> {
-  const lines = new Map<string, LockRow>();
-  for (let after = "-"; ; ) {
-    const [count, , last, found] = await server.ask("list", after, PATHS_PER_STEP);
-    for (const [id, text, leftMs] of found as [string, string, number][]) {
-      const line = parseRow(id, text, Number(leftMs));
-      if (line) lines.set(id, line);
-    }
-    if (Number(count) < PATHS_PER_STEP) return [...lines.values()];
-    after = `(${String(last)}`;
-  }
 }

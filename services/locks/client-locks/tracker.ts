@@ -177,12 +177,11 @@ export class Tracker implements EventListener {
   }
 
   /** Reports the state that two polls in a row have shown. */
-  private correct(known: Known, { state, entry, remainingMs }: LockRow): void {
+  private correct(known: Known, line: LockRow): void {
     const before = known.state;
-    known.state = state;
+    known.state = line.state;
     known.missing = 0;
-    const line = { entry, state, remainingMs };
-    if (state === "holding") this.tell({ kind: "ACQUIRED", line });
+    if (line.state === "holding") this.tell({ kind: "ACQUIRED", line });
     else if (before === undefined) this.tell({ kind: "WAIT_STARTED", line });
   }
 
@@ -202,14 +201,7 @@ export class Tracker implements EventListener {
 
   private takeAll(lines: readonly LockRow[]): void {
     this.known.clear();
-    for (const line of lines) this.takeOne(line);
-  }
-
-  private takeOne(line: LockRow): void {
-    const known = this.knownOf(line);
-    known.line = line;
-    known.state = line.state;
-    known.missing = 0;
+    for (const line of lines) this.knownOf(line).state = line.state;
   }
 }
 

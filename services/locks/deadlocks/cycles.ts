@@ -1,3 +1,4 @@
+import { byText } from "../../model/event-loop.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Owner } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";
@@ -70,7 +71,7 @@ export function cyclesOf(edges: readonly Edge[], parties: ReadonlyMap<string, Pa
       if (cycle) found.set(cycle.join("\n"), cycle);
     }
     if (found.size === 0) break;
-    const sorted = [...found].sort(([one, left], [other, right]) => left.length - right.length || compare(one, other));
+    const sorted = [...found].sort(([one, left], [other, right]) => left.length - right.length || byText(one, other));
     for (const [, cycle] of sorted) if (isClosed(left, cycle)) add(cycle, victimOf(cycle, parties));
   }
   for (const cycle of rest(all, holders, covered)) {
@@ -81,15 +82,8 @@ export function cyclesOf(edges: readonly Edge[], parties: ReadonlyMap<string, Pa
 }
 
 function waitsOf(edges: readonly Edge[]): Waits {
-  const waits: Waits = new Map();
-  for (const edge of edges) {
-    const to = waits.get(edge.waiter) ?? new Map<string, Edge[]>();
-    waits.set(edge.waiter, to);
-    const why = to.get(edge.holder);
-    if (why) why.push(edge);
-    else to.set(edge.holder, [edge]);
-  }
-  return waits;
+  const byWaiter = Map.groupBy(edges, ({ waiter }) => waiter);
+  return new Map([...byWaiter].map(([waiter, own]) => [waiter, Map.groupBy(own, ({ holder }) => holder)]));
 }
 
 const next = (cycle: readonly string[], at: number): string => cycle[(at + 1) % cycle.length] as string;
@@ -117,9 +111,7 @@ const isClosed = (waits: Waits, cycle: readonly string[]): boolean =>
 function victimOf(cycle: readonly string[], parties: ReadonlyMap<string, Party>): string {
   const [first] = cycle
     .map((id) => parties.get(id) as Party)
-    .sort(
-      (left, right) => left.priority - right.priority || right.sinceMs - left.sinceMs || compare(right.id, left.id),
-    );
+    .sort((left, right) => left.priority - right.priority || right.sinceMs - left.sinceMs || byText(right.id, left.id));
   return (first as Party).id;
 }
 
@@ -176,7 +168,7 @@ function* rest(waits: Waits, holders: readonly string[], covered: ReadonlySet<st
     const cycle = covered.has(holder) ? undefined : shortest(waits, holder);
     if (cycle) yield cycle;
   }
-  for (const [id, to] of [...waits].sort(([left], [right]) => compare(left, right))) {
+  for (const [id, to] of [...waits].sort(([left], [right]) => byText(left, right))) {
     if (covered.has(id)) continue;
     const [direct] = [...to].filter(([, why]) => isHeld(why));
     if (direct) yield rotated([...wayTo(wayOf(direct[0]), direct[0], id), id]);
@@ -192,5 +184,3 @@ function through(waits: Waits, way: ReadonlyMap<string, string>, hub: string, id
   const at = back.findLastIndex((each) => there.includes(each));
   return [...there.slice(0, there.indexOf(back[at] as string)), ...back.slice(at)];
 }
-
-export const compare = (left: string, right: string): number => (left < right ? -1 : left > right ? 1 : 0);

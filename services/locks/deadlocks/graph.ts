@@ -1,7 +1,8 @@
+import { byText } from "../../model/event-loop.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { LockRow } from "../leases/server.js";
 import { Blockers, type Blocking } from "./blockers.js";
-import { compare, cyclesOf, type DeadlockCycle, type Edge, type Party } from "./cycles.js";
+import { cyclesOf, type DeadlockCycle, type Edge, type Party } from "./cycles.js";
 
 export interface WaitGraph {
   /** Every party that waits or is waited for, sorted by id. */
@@ -23,7 +24,7 @@ export interface WaitGraph {
  */
 export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   const partyOf = partiesOf(lines);
-  const sorted = lines.toSorted((left, right) => compare(left.entry.id, right.entry.id));
+  const sorted = lines.toSorted((left, right) => byText(left.entry.id, right.entry.id));
   const parties = new Map<string, Party>();
   for (const { entry } of sorted) {
     const id = partyOf(entry.id);
@@ -49,7 +50,7 @@ export function waitGraph(lines: readonly LockRow[]): WaitGraph {
   const cycles = [...new Set(linesOf.values())].flatMap((inside) => cyclesOf(edgesOf(inside, partyOf, "all"), parties));
   const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
   const shown = [...parties.values()].filter(({ id }) => seen.has(id));
-  return { parties: shown.sort((left, right) => compare(left.id, right.id)), edges, cycles };
+  return { parties: shown.sort((left, right) => byText(left.id, right.id)), edges, cycles };
 }
 
 /**
@@ -91,19 +92,14 @@ function edgesOf(lines: readonly LockRow[], partyOf: (id: LeaseId) => string, wh
 }
 
 const byEnds = (left: Edge, right: Edge): number =>
-  compare(left.waiter, right.waiter) || compare(left.holder, right.holder) || compare(left.entry, right.entry);
+  byText(left.waiter, right.waiter) || byText(left.holder, right.holder) || byText(left.entry, right.entry);
 
 /**
  * The strongly connected components with more than one party. Tarjan's algorithm, without recursion,
  * because queues may be long.
  */
 function componentsOf(edges: readonly Edge[]): Set<string>[] {
-  const next = new Map<string, string[]>();
-  for (const { waiter, holder } of edges) {
-    const known = next.get(waiter);
-    if (known) known.push(holder);
-    else next.set(waiter, [holder]);
-  }
+  const next = Map.groupBy(edges, ({ waiter }) => waiter);
   const order = new Map<string, number>();
   const low = new Map<string, number>();
   const open: string[] = [];
@@ -121,7 +117,7 @@ function componentsOf(edges: readonly Edge[]): Set<string>[] {
         open.push(id);
         isOpen.add(id);
       }
-      const child = next.get(id)?.[step.at];
+      const child = next.get(id)?.[step.at]?.holder;
       step.at += 1;
       if (child !== undefined) {
         if (!order.has(child)) path.push({ id: child, at: 0 });

@@ -14,6 +14,7 @@ export interface KeptTreeLimits {
   readonly volumeLeaseAfterMs: number;
   /** How long a server that may have forgotten leases does not vote; also the term of all other leases. */
   readonly leaseMs: number;
+  /** How long an unused lease is kept for the next operation; 0 gives it back at once. */
   readonly leaseKeepMs: number;
   readonly leasesKeptMax: number;
 }

@@ -4,9 +4,6 @@ import type { LockServerLimits } from "./server.js";
 export interface LeaseLimits extends LockServerLimits, KeptTreeLimits {
   /** After how long a waiter asks again by itself, in case the message that wakes it is lost. */
   readonly wakeUpMsMax: number;
-  /** How long an unused lease is kept for the next operation on its path; 0 gives it back at once. */
-  readonly leaseKeepMs: number;
-  readonly leasesKeptMax: number;
   /** By how much one point of priority moves a request's arrival forward in the queue. */
   readonly agingMs: number;
 }

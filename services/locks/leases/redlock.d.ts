@@ -7,18 +7,6 @@ declare module "redlock" {
     readonly retryCount: number;
     readonly retryDelay: number;
     readonly retryJitter: number;
-    readonly automaticExtensionThreshold: number;
-  }
-
-  export interface ExecutionStats {
-    readonly membershipSize: number;
-    readonly quorumSize: number;
-    readonly votesFor: ReadonlySet<Redis>;
-    readonly votesAgainst: ReadonlyMap<Redis, Error>;
-  }
-
-  export interface ExecutionResult {
-    readonly attempts: ReadonlyArray<Promise<ExecutionStats>>;
   }
 
   /** Each returns the script to run in place of the given one. */
@@ -29,20 +17,10 @@ declare module "redlock" {
   }
 
   export class Lock {
-    readonly resources: string[];
-    readonly value: string;
-    readonly attempts: ReadonlyArray<Promise<ExecutionStats>>;
+    readonly attempts: ReadonlyArray<Promise<unknown>>;
     /** By the wall clock, in milliseconds since 1970. */
     expiration: number;
-    release(): Promise<ExecutionResult>;
-    /** Takes its settings from the instance; `Redlock.extend` takes them per call. */
-    extend(durationMs: number): Promise<Lock>;
-  }
-
-  export class ResourceLockedError extends Error {}
-
-  export class ExecutionError extends Error {
-    readonly attempts: ReadonlyArray<Promise<ExecutionStats>>;
+    release(): Promise<unknown>;
   }
 
   export default class Redlock {
@@ -51,7 +29,6 @@ declare module "redlock" {
     _random: () => string;
     acquire(resources: string[], durationMs: number, settings?: Partial<Settings>): Promise<Lock>;
     extend(lock: Lock, durationMs: number, settings?: Partial<Settings>): Promise<Lock>;
-    release(lock: Lock, settings?: Partial<Settings>): Promise<ExecutionResult>;
     on(event: "error", listener: (error: Error) => void): this;
     quit(): Promise<void>;
   }

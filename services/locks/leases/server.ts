@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Redis, RedisOptions } from "ioredis";
+import type { Redis } from "ioredis";
 import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { SingleFlight } from "../../model/serial.js";
+import { type Connect, failingFast } from "../../redis/connecting.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
 import type { LockEntry, Owner } from "./entry.js";
@@ -101,19 +102,11 @@ export class LockServer {
     private readonly safety: Safety,
     private readonly listener: LockServerListener,
     private readonly onError: (error: Error) => void,
-    connect: (to: string, options: RedisOptions) => Redis,
+    connect: Connect,
   ) {
     this.prefix = `safefile:{${volumeId}}:lock:`;
     this.name = redisServer(url);
-    // A frozen server must cost one timeout, not a hang: no queue, no resending, no retries inside the client.
-    this.client = connect(url, {
-      commandTimeout: limits.commandTimeoutMs,
-      enableOfflineQueue: false,
-      maxRetriesPerRequest: 0,
-      autoResendUnfulfilledCommands: false,
-      retryStrategy: (attempt: number) => Math.min(50 * attempt, 1000),
-      reconnectOnError: reconnectToPrimary(),
-    });
+    this.client = connect(url, { ...failingFast(limits.commandTimeoutMs), reconnectOnError: reconnectToPrimary() });
     this.trouble = new Trouble(this.name, this.client, onError);
     const begin = (): void => {
       this.connections += 1;
@@ -194,14 +187,8 @@ export class LockServer {
   }
 
   private async evaluate(verb: Verb, args: (string | number)[]): Promise<Reply> {
-    this.gathering.begin();
     try {
-      return (await this.client.evalsha(SHA1, 1, this.prefix, verb, ...args)) as unknown as Reply;
-    } catch (error) {
-      if (!(error instanceof Error && error.message.startsWith("NOSCRIPT"))) throw this.noteSilence(error);
-    }
-    try {
-      return (await this.client.eval(LOCK_TABLE_SCRIPT, 1, this.prefix, verb, ...args)) as unknown as Reply;
+      return (await this.gathering.evaluate(SHA1, LOCK_TABLE_SCRIPT, this.prefix, [verb, ...args])) as Reply;
     } catch (error) {
       throw this.noteSilence(error);
     }

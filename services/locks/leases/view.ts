@@ -1,7 +1,6 @@
 import { LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { waitFor } from "../../model/waiting.js";
-import type { State } from "./entry.js";
 import type { Quorum } from "./quorum.js";
 import { type LockRow, type LockServer, parseRow } from "./server.js";
 
@@ -14,15 +13,15 @@ const PAGE_PATHS = 200;
 const OTHERS_MS = 400;
 
 /** Reads a server's whole lock table, page by page. A change made meanwhile may or may not show. */
-export async function listServer(server: LockServer): Promise<LockRow[]> {
+export async function listServer(server: LockServer, pagePaths = PAGE_PATHS): Promise<LockRow[]> {
   const rows = new Map<LeaseId, LockRow>();
   for (let after = "-"; ; ) {
-    const [count, , last, found] = await server.ask("list", after, PAGE_PATHS);
+    const [count, , last, found] = await server.ask("list", after, pagePaths);
     for (const [id, text, remainingMs] of found as [string, string, number][]) {
       const row = parseRow(id, text, remainingMs);
       if (row) rows.set(row.entry.id, row);
     }
-    if (count < PAGE_PATHS) return [...rows.values()];
+    if (count < pagePaths) return [...rows.values()];
     after = `(${last as string}`;
   }
 }
@@ -52,17 +51,13 @@ export async function listAll({ servers, majority }: Quorum): Promise<LockRow[]>
 
 /** Picks what a majority has in the same state, with the time for which a majority will have it. Sorted by id. */
 export function agreed(lists: readonly (readonly LockRow[])[], majority: number): LockRow[] {
-  const counted = new Map<string, { id: LeaseId; state: State; rows: LockRow[] }>();
-  for (const list of lists)
-    for (const row of list) {
-      const { state, entry } = row;
-      const key = `${state} ${entry.id}`;
-      const same = counted.get(key) ?? { id: entry.id, state, rows: [] };
-      same.rows.push(row);
-      counted.set(key, same);
-    }
-  return [...counted.values()]
-    .filter(({ rows }) => rows.length >= majority)
-    .sort((left, right) => (left.id < right.id ? -1 : 1))
-    .map(({ rows }) => rows.sort((left, right) => right.remainingMs - left.remainingMs)[majority - 1] as LockRow);
+  const alike = Map.groupBy(lists.flat(), ({ state, entry }) => `${state} ${entry.id}`);
+  return [...alike.values()]
+    .flatMap((rows) => agreedRow(rows, majority) ?? [])
+    .sort((left, right) => (left.entry.id < right.entry.id ? -1 : 1));
+}
+
+/** Picks the row with the time for which a majority still has the lease; undefined when no majority has it. */
+export function agreedRow(rows: readonly LockRow[], majority: number): LockRow | undefined {
+  return rows.toSorted((left, right) => right.remainingMs - left.remainingMs)[majority - 1];
 }
