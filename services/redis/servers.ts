@@ -10,8 +10,7 @@ import {
 } from "../errors/index.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { until } from "../model/waiting.js";
-import type { Connect } from "./connecting.js";
-import { failingFast } from "./connecting.js";
+import { type Connect, failingFast } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 
 const RETRY_MS = 500;

@@ -5,8 +5,8 @@ import type { LargeChange, Load, TreeIntent, Whole } from "../model/large-change
 import { depthIn } from "../model/move.js";
 import { type Intent, isConditional, type Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
-import { entriesIn, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
-import { unless, type Volume } from "../volume/volume.js";
+import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
+import type { Volume } from "../volume/volume.js";
 
 const PARALLEL = 16;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
@@ -80,7 +80,6 @@ export async function expand(
     load.add(intent.path);
     intents.push(intent);
   };
-  const peek = (path: FilePath) => volume.refresh(path).then(() => unless(["ENOENT"], volume.peek(path)));
   // A recursive delete leaves to other operations what they name.
   const named = new Set<FilePath>();
   if (wholes.some(({ action }) => action === "delete"))
@@ -91,17 +90,17 @@ export async function expand(
     const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;
     if (whole.action !== "copy") add(removalOf(entry, precondition, whole.action === "move"));
     if (whole.action === "delete") return;
-    add(arrivalOf(whole, entry, entry.type === "directory" ? (await peek(entry.path))?.mode : undefined));
+    add(arrivalOf(whole, entry, entry.type === "directory" ? (await peekAnew(volume, entry.path))?.mode : undefined));
   };
   await eachOf(wholes, PARALLEL, async (whole) => {
     const { path } = whole;
     load.remove(path);
-    const found = await peek(path);
+    const found = await peekAnew(volume, path);
     if (!found) throw new PathNotFoundError({ path });
     // The survey refuses a special file.
     if (found.type !== "directory") return await addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
-    await checkDirectory(whole, peek);
+    await checkDirectory(volume, whole);
     const list = async (directory: WalkedEntry) =>
       (await entriesIn(volume, directory.path)).filter((each) => whole.action !== "delete" || !named.has(each.path));
     for await (const [entry, isLeft] of walk<WalkedEntry>({ path, type: "directory" }, list)) {
@@ -112,7 +111,7 @@ export async function expand(
   return intents;
 }
 
-async function checkDirectory(whole: Whole, peek: (path: FilePath) => Promise<unknown>): Promise<void> {
+async function checkDirectory(volume: Volume, whole: Whole): Promise<void> {
   const refuse = (field: string, problem: string) =>
     new ArgumentInvalidError({ field, problem: `must be unset for ${whole.path}: ${problem}` });
   if (isConditional(whole.precondition))
@@ -120,5 +119,5 @@ async function checkDirectory(whole: Whole, peek: (path: FilePath) => Promise<un
   if (whole.action === "delete") return;
   if (whole.mode !== undefined || whole.mtimeNs !== undefined) throw refuse("mode or update_time", "it is a directory");
   // Here, because the paths below a file would fail with an error that tells less.
-  if (await peek(whole.target)) throw new AlreadyExistsError({ path: whole.target });
+  if (await peekAnew(volume, whole.target)) throw new AlreadyExistsError({ path: whole.target });
 }

@@ -1,6 +1,5 @@
-import { randomUUID } from "node:crypto";
 import { permitOf } from "../access/shares.js";
-import { IndexUnavailableError, NotPublishedError, RequestIdReusedError, SafeOperationError } from "../errors/index.js";
+import { IndexUnavailableError, NotPublishedError, RequestIdReusedError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
 import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
@@ -9,27 +8,21 @@ import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
-import {
-  type LargeChange,
-  type LargeProgress,
-  type Load,
-  PART_CHANGES_MAX,
-  type TreeIntent,
-} from "../model/large-change.js";
+import { type LargeChange, type Load, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { Operation } from "../model/operation-request.js";
 import { isSameRequest, ownedId, type RequestName } from "../model/owned-id.js";
 import type { FilePath } from "../model/path.js";
-import type { Receipt, StageName, StageTiming } from "../model/receipt.js";
+import type { Receipt, StageTiming } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
+import { SingleFlight } from "../model/serial.js";
 import { abandoning } from "../model/waiting.js";
 import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
-import type { Finished } from "../write/pipeline/pipeline.js";
+import { type Finished, observedStages, type Stage } from "../write/pipeline/pipeline.js";
 import { notPublished } from "../write/pipeline/published.js";
-import { requestSha256 } from "../write/pipeline/request-digest.js";
-import type { Submit } from "../write/pipeline/submit.js";
+import { type Submit, toOperation } from "../write/pipeline/submit.js";
 import { Bases } from "./bases.js";
 import { cool } from "./cooling.js";
 import { treesOf } from "./cover.js";
@@ -47,14 +40,12 @@ import { Survey } from "./survey.js";
 const TABLES_MAX = 32;
 const RULES_PARALLEL = 4;
 
-type Stage = <Result>(name: StageName, call: () => Promise<Result>) => Promise<Result>;
-
 /** Runs changes of up to 250,000 paths, beside the pipeline and without batons (docs/internals/large-transactions.md). */
 export class LargeTransactions {
   readonly loads = new Loads();
   private readonly running = new Set<OperationId>();
   private readonly unpublished = new Set<OperationId>();
-  private merging: Promise<void> | undefined;
+  private readonly merging = new SingleFlight();
 
   constructor(private readonly dependencies: TreeDependencies) {
     dependencies.claims.published.subscribe((claim) => this.announce(claim));
@@ -74,16 +65,9 @@ export class LargeTransactions {
   /** Wraps `submit`, so that it takes large changes, too. */
   beside(submit: Submit): Submit {
     return async (wanted, onBegin) => {
-      const { large, asked, ...rest } = wanted;
+      const { large, ...rest } = wanted;
       if (!large) return await this.withPublication(await submit(wanted, onBegin));
-      const operation: Operation = {
-        ...rest,
-        id: this.dependencies.incarnation.nextOperation(),
-        requestId: wanted.requestId || randomUUID(),
-        isRepeatable: wanted.requestId !== "",
-        requestSha256: requestSha256([], [], asked),
-        checks: [],
-      };
+      const operation = toOperation({ ...rest, checks: [] }, this.dependencies.incarnation.nextOperation());
       onBegin?.(operation);
       const timings: StageTiming[] = [];
       this.running.add(operation.id);
@@ -150,19 +134,11 @@ export class LargeTransactions {
   }
 
   private stagesOf(operation: Operation, change: LargeChange, timings: StageTiming[]): Stage {
+    const observed = observedStages(this.dependencies.observer, operation, timings);
     return async (stage, call) => {
-      const startMs = performance.now();
-      change.onProgress?.({ stage, doneCount: 0, pathCount: change.intents.length } satisfies LargeProgress);
-      try {
-        const mapped = () =>
-          call().catch((error: unknown) => Promise.reject(stage === "commit" ? error : toClientError(error)));
-        return await this.dependencies.observer.stage(stage, operation, mapped);
-      } catch (error) {
-        if (error instanceof SafeOperationError) error.stage ??= stage;
-        throw error;
-      } finally {
-        timings.push({ stage, durationMs: performance.now() - startMs });
-      }
+      change.onProgress?.({ stage, doneCount: 0, pathCount: change.intents.length });
+      const mapped = (error: unknown) => Promise.reject(stage === "commit" ? error : toClientError(error));
+      return await observed(stage, () => call().catch(mapped));
     };
   }
 
@@ -184,13 +160,9 @@ export class LargeTransactions {
       await contents?.rules.at(path)?.check({ sha256, sizeBytes, isStable: false, read }, operation);
     });
     if ((archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX) {
-      this.merging ??= history
-        .compact()
-        .catch((error: unknown) => this.dependencies.warn("compaction failed; it is tried again", error))
-        .finally(() => {
-          this.merging = undefined;
-        });
-      await abandoning(this.merging, signal);
+      const warn = (error: unknown) => this.dependencies.warn("compaction failed; it is tried again", error);
+      const merged = this.merging.run(() => history.compact().catch(warn));
+      await abandoning(merged, signal);
     }
     return undefined;
   }

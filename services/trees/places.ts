@@ -3,7 +3,8 @@ import type { PlanWriter, Seen } from "../history/claims/workplace.js";
 import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights, withMode } from "../model/acl.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import { NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
+import { peekAnew } from "../read/query/tree.js";
+import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
 import { FilePermissions, isUnowned, own } from "../write/pipeline/rights.js";
 import type { Intents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
@@ -74,7 +75,7 @@ export class Places {
     if (path === "") return { staged: undefined, mode: 0, rights: (await volume.rights(path)) as DirectoryRights };
     const parent = await this.of(parentOf(path));
     const intent = this.intents.at(path);
-    const stat = parent.staged === undefined ? await this.peek(path) : undefined;
+    const stat = parent.staged === undefined ? await peekAnew(volume, path) : undefined;
     const rights = stat?.type === "directory" && (await volume.rights(path));
     if (stat && rights) return this.kept(path, stat, rights, intent, parent);
     if (stat && stat.type !== "directory" && !intent?.replacesType)
@@ -83,11 +84,6 @@ export class Places {
         : new NotPlainError(path, stat.type === "symlink" ? "symlink" : "not-a-directory");
     if (parent.staged === undefined) await volume.dryRun(path, "in");
     return await this.make(path, intent, parent);
-  }
-
-  private async peek(path: FilePath): Promise<Stat | undefined> {
-    await this.volume.refresh(path);
-    return await unless(["ENOENT"], this.volume.peek(path));
   }
 
   private kept(

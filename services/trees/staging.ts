@@ -198,14 +198,10 @@ export class Staging {
     await this.checkLink(unit, target);
     const inherited = async () => (await this.places.permissions.ofFile(asIntent(intent), undefined, LINK_MODE)).owner;
     const owner = intent.owner ?? attributes?.owner ?? (await inherited());
-    const {
-      inode,
-      mtimeNs,
-      owner: given,
-    } = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
-    if (isUnowned(owner, given)) this.places.unowned.add(intent.path);
+    const stat = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
+    if (isUnowned(owner, stat.owner)) this.places.unowned.add(intent.path);
     assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
-    return { content: linkContent(target, given), inode, mtimeNs, read: () => [target] };
+    return { content: linkContent(target, stat.owner), inode: stat.inode, mtimeNs: stat.mtimeNs, read: () => [target] };
   }
 
   /** Stages a file that moves as a second name of it. Undefined where that cannot be. */

@@ -20,12 +20,8 @@ export class ExpendableFiles {
   }
 
   async list(): Promise<string[]> {
-    return (
-      (await unless(
-        ["ENOENT"],
-        call(() => readdir(this.at)),
-      )) ?? []
-    );
+    const listing = call(() => readdir(this.at));
+    return (await unless(["ENOENT"], listing)) ?? [];
   }
 
   /** Throws ENOENT for a file that is missing. */
@@ -39,10 +35,8 @@ export class ExpendableFiles {
   async write(name: string, text: string): Promise<void> {
     const write = (): Promise<void> => call(() => writeFile(`${this.at}/${name}`, text, { mode: 0o600 }));
     if (await succeeded(write(), ["ENOENT"])) return;
-    await succeeded(
-      call(() => mkdir(this.at, 0o700)),
-      ["EEXIST"],
-    );
+    const making = call(() => mkdir(this.at, 0o700));
+    await succeeded(making, ["EEXIST"]);
     await write();
   }
 
@@ -53,9 +47,7 @@ export class ExpendableFiles {
   }
 
   async remove(name: string): Promise<void> {
-    await succeeded(
-      call(() => unlink(`${this.at}/${name}`)),
-      ["ENOENT"],
-    );
+    const removing = call(() => unlink(`${this.at}/${name}`));
+    await succeeded(removing, ["ENOENT"]);
   }
 }

@@ -16,11 +16,12 @@ import {
   fillSync,
   inspectSync,
   lookSync,
-  openPlainSync,
   readAtSync,
   releaseSync,
-  rightsSync,
+  rightsOfOpenSync,
   statOfSync,
+  withDirectorySync,
+  withPlainSync,
 } from "./sync-calls.js";
 import { type Direction, USER, XATTR_BYTES_MAX } from "./volume.js";
 
@@ -51,22 +52,14 @@ const KERNEL: Implementations = {
     const owner = uid === undefined || gid === undefined ? undefined : { uid, gid };
     return packInspected(fillSync(fd, { bytes, mode, seconds, owner }));
   },
-  lookBeneath(root: number, path: string, name: string) {
-    const directory = openBeneathSync(root, path);
-    if (directory === undefined) return undefined;
-    try {
-      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
-      return { stat: found && toStat(found) };
-    } finally {
-      releaseSync(directory);
-    }
-  },
+  lookBeneath: (root: number, path: string, name: string) =>
+    withDirectorySync(root, path, (directory) => ({ stat: lookSync(`/proc/self/fd/${directory}/${name}`) })),
   findBeneath(root: number, path: string, name: string): PackedFound | undefined {
     const directory = openBeneathSync(root, path);
     if (directory === undefined) return undefined;
     try {
       const found = lookSync(`/proc/self/fd/${directory}/${name}`);
-      return [directory, found && packStat(toStat(found))];
+      return [directory, found && packStat(found)];
     } catch (error) {
       releaseSync(directory);
       throw error;
@@ -79,7 +72,7 @@ const KERNEL: Implementations = {
     const fd = openFileSync(root, path, bytesMax > 0);
     if (fd === undefined) return undefined;
     try {
-      const stat = toStat(fs.fstatSync(fd, { bigint: true }));
+      const stat = statOfSync(fd);
       if (stat.type !== "file") return undefined;
       const xattrs = readXattrsSync(fd, USER, XATTR_BYTES_MAX);
       const bytes = readAtSync(fd, Math.min(bytesMax, stat.sizeBytes), 0);
@@ -90,45 +83,18 @@ const KERNEL: Implementations = {
       releaseSync(fd);
     }
   },
-  examineBeneath(root: number, path: string, name: string, sizeBytes: number): ExaminedEntry | undefined {
-    const directory = openBeneathSync(root, path);
-    if (directory === undefined) return undefined;
-    try {
-      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
-      if (!found?.isFile()) return { stat: found && toStat(found) };
-      const plain = openPlainSync(`/proc/self/fd/${directory}/${name}`);
-      if (!plain) return undefined;
-      try {
-        const hasXattrs = hasXattrsSync(plain.fd);
-        if (plain.stat.sizeBytes !== sizeBytes) return { stat: plain.stat, hasXattrs };
-        return { stat: plain.stat, hasXattrs, sha256: hash("sha256", readAtSync(plain.fd, sizeBytes, 0), "buffer") };
-      } finally {
-        releaseSync(plain.fd);
-      }
-    } finally {
-      releaseSync(directory);
-    }
-  },
-  rightsBeneath: rightsSync,
+  examineBeneath: (root: number, path: string, name: string, sizeBytes: number) =>
+    withDirectorySync(root, path, (directory) => examine(`/proc/self/fd/${directory}/${name}`, sizeBytes)),
+  rightsBeneath: (root: number, path: string) => withDirectorySync(root, path, rightsOfOpenSync),
   isBare: isBareSync,
-  isChangeable(root: number, path: FilePath, control: number, direction: Direction) {
-    const directory = openBeneathSync(root, parentOf(path) || ".");
-    if (directory === undefined) return false;
-    try {
-      return isChangeableSync({ path, direction, directory, control });
-    } finally {
-      releaseSync(directory);
-    }
-  },
-  readPiece(path: string, sizeBytes: number, position: number) {
-    const plain = openPlainSync(path);
-    if (!plain) return undefined;
-    try {
-      return readAtSync(plain.fd, Math.max(0, Math.min(sizeBytes, plain.stat.sizeBytes - position)), position);
-    } finally {
-      releaseSync(plain.fd);
-    }
-  },
+  isChangeable: (root: number, path: FilePath, control: number, direction: Direction) =>
+    withDirectorySync(root, parentOf(path) || ".", (directory) =>
+      isChangeableSync({ path, direction, directory, control }),
+    ) ?? false,
+  readPiece: (path: string, sizeBytes: number, position: number) =>
+    withPlainSync(path, (fd, stat) =>
+      readAtSync(fd, Math.max(0, Math.min(sizeBytes, stat.sizeBytes - position)), position),
+    ),
   fstat: (fd: number) => packStat(statOfSync(fd)),
   lstat: (path: string) => packStat(toStat(fs.lstatSync(path, { bigint: true }))),
   fchmod: fs.fchmodSync,
@@ -143,6 +109,16 @@ const KERNEL: Implementations = {
   rmdir: (path: string) => fs.rmdirSync(path),
   readdir: (path: string) => fs.readdirSync(path),
 };
+
+function examine(at: string, sizeBytes: number): ExaminedEntry | undefined {
+  const found = lookSync(at);
+  if (found?.type !== "file") return { stat: found };
+  return withPlainSync(at, (fd, stat) => {
+    const hasXattrs = hasXattrsSync(fd);
+    if (stat.sizeBytes !== sizeBytes) return { stat, hasXattrs };
+    return { stat, hasXattrs, sha256: hash("sha256", readAtSync(fd, sizeBytes, 0), "buffer") };
+  });
+}
 
 const JOBS: Record<string, (root: number, control: number, job: unknown) => Promise<unknown>> = {};
 

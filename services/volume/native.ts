@@ -73,13 +73,7 @@ const readBeneath = how(constants.O_RDONLY | constants.O_NONBLOCK);
  * Undefined when the call failed, for any reason: the caller walks the components to learn which of them is in the way.
  */
 export function openBeneath(root: number, path: string): Promise<number | undefined> {
-  const opened = new Promise<number | undefined>((resolve, reject) => {
-    syscall.async(OPENAT2, root, path, beneath, 24, (error: Error | null, fd: number | bigint) => {
-      if (error) reject(error);
-      else resolve(Number(fd) < 0 ? undefined : Number(fd));
-    });
-  });
-  return pulse.watch(opened);
+  return inPool(syscall, [OPENAT2, root, path, beneath, 24], (fd) => (fd < 0 ? undefined : fd));
 }
 
 /** As `openBeneath`, on this thread. */
@@ -113,13 +107,9 @@ export function writeBackSync(fd: number): void {
 }
 
 /** As `beginWriteBackSync`, on koffi's pool. */
-export const beginWriteBack = (fd: number): Promise<void> =>
-  pulse.watch(
-    new Promise((resolve) => {
-      if (hasSyncFileRange) syncFileRange.async(fd, 0, 0, BEGIN_WRITE_BACK, () => resolve());
-      else resolve();
-    }),
-  );
+export async function beginWriteBack(fd: number): Promise<void> {
+  if (hasSyncFileRange) await inPool(syncFileRange, [fd, 0, 0, BEGIN_WRITE_BACK], () => undefined);
+}
 
 /** As `writeBackSync`, on koffi's pool. */
 export async function writeBack(fd: number): Promise<void> {
@@ -127,17 +117,20 @@ export async function writeBack(fd: number): Promise<void> {
   else await pulse.watch(fdatasync(fd));
 }
 
-/** Makes `call` on koffi's pool. Throws an error with its code if it returns a negative number. */
-export function callInPool(call: ReturnType<typeof libc.func>, ...values: unknown[]): Promise<number> {
-  const done = new Promise<number>((resolve, reject) => {
+/** Makes `call` on koffi's pool. `answerOf` gets its result while errno is still that of the call. */
+function inPool<T>(call: typeof syscall, values: unknown[], answerOf: (result: number) => T | Promise<T>): Promise<T> {
+  const done = new Promise<T>((resolve, reject) => {
     call.async(...values, (error: Error | null, result: number | bigint) => {
       if (error) reject(error);
-      else if (Number(result) < 0) reject(lastError(call.info.name));
-      else resolve(Number(result));
+      else resolve(answerOf(Number(result)));
     });
   });
   return pulse.watch(done);
 }
+
+/** As `inPool`. Throws an error with its code if the call returns a negative number. */
+export const callInPool = (call: typeof syscall, ...values: unknown[]): Promise<number> =>
+  inPool(call, values, (result) => (result < 0 ? Promise.reject(lastError(call.info.name)) : result));
 
 const AT_FDCWD = -100;
 /** Checks the rights with which changes are made: a service that is not root may have been given capabilities. */
@@ -180,13 +173,7 @@ const ASK_SERVER = 0x2000;
  */
 export function askServer(path: string): Promise<boolean> {
   const found = Buffer.alloc(STATX_BYTES);
-  return pulse.watch(
-    new Promise((resolve) => {
-      statx.async(AT_FDCWD, path, STATX_FLAGS | ASK_SERVER, STATX_MASK, found, (error: Error | null, result: number) =>
-        resolve(!error && result === 0),
-      );
-    }),
-  );
+  return inPool(statx, [AT_FDCWD, path, STATX_FLAGS | ASK_SERVER, STATX_MASK, found], (result) => result === 0);
 }
 
 /** An extended attribute that no file has, so that no cache can answer for it. */
@@ -198,11 +185,7 @@ const NO_XATTR = "user.safefile.none";
  * one does that this process holds open.
  */
 export function askForFile(path: string): Promise<boolean> {
-  return pulse.watch(
-    new Promise((resolve) => {
-      lgetxattr.async(path, NO_XATTR, null, 0, () => resolve(koffi.errno() !== osConstants.errno.ESTALE));
-    }),
-  );
+  return inPool(lgetxattr, [path, NO_XATTR, null, 0], () => koffi.errno() !== osConstants.errno.ESTALE);
 }
 
 /** How many bytes to skip so that the rest of `buffer` begins at a multiple of `size` in memory. */
@@ -225,12 +208,8 @@ export interface ExtendedStat {
 /** Looks at `name` in `directory`, or at the directory itself for "". Undefined when that failed, for any reason. */
 export function statusOf(directory: number, name: string): Promise<ExtendedStat | undefined> {
   const found = Buffer.alloc(STATX_BYTES);
-  const looked = new Promise<ExtendedStat | undefined>((resolve) => {
-    statx.async(directory, name, STATX_FLAGS, STATX_MASK, found, (error: Error | null, result: number) =>
-      resolve(error || result !== 0 ? undefined : toStatus(found)),
-    );
-  });
-  return pulse.watch(looked);
+  const statusAfter = (result: number) => (result === 0 ? toStatus(found) : undefined);
+  return inPool(statx, [directory, name, STATX_FLAGS, STATX_MASK, found], statusAfter);
 }
 
 /** As `statusOf`, on this thread. */

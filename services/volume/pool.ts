@@ -37,13 +37,9 @@ export const pool: FileCalls = {
   writeBack,
   fill: (fd, filling) => fill(fd, filling, beginWriteBack),
   lookBeneath: async (root, path, name) => {
-    const directory = await pool.openBeneath(root, path);
-    if (directory === undefined) return undefined;
-    try {
-      return { stat: await unless(NOTHING, pool.lstat(`/proc/self/fd/${directory}/${name}`)) };
-    } finally {
-      await pool.close(directory);
-    }
+    const found = await pool.findBeneath(root, path, name);
+    if (found) await pool.close(found.directory);
+    return found && { stat: found.stat };
   },
   findBeneath: async (root, path, name) => {
     const directory = await pool.openBeneath(root, path);

@@ -82,26 +82,16 @@ export class PosixVolume implements Volume {
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
   static async open(
     directory: string,
-    kind: "auto" | VolumeKind,
+    setting: "auto" | VolumeKind,
     onDurabilityError: OnDurabilityError,
   ): Promise<PosixVolume> {
     const { root, control, synced, type } = await openRoot(directory);
-    const judged = judge(kind, type);
+    const { kind, why } = judge(setting, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const calls = judged.kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
-    const caches = judged.kind === "local" ? undefined : new Caches(type, calls === cephCalls);
-    const volume = new PosixVolume(
-      calls,
-      root,
-      control,
-      synced,
-      judged.kind,
-      judged.why,
-      bootId,
-      onDurabilityError,
-      caches,
-    );
+    const calls = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
+    const caches = kind === "local" ? undefined : new Caches(type, calls === cephCalls);
+    const volume = new PosixVolume(calls, root, control, synced, kind, why, bootId, onDurabilityError, caches);
     if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
     if (!caches) return volume;
     return withoutStaleNames(type === NFS ? withoutSillyRenames(volume) : volume);

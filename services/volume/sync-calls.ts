@@ -21,8 +21,10 @@ export function unlessCode<T>(codes: readonly string[], call: () => T): T | unde
 
 export const statOfSync = (fd: number): Stat => toStat(fs.fstatSync(fd, { bigint: true }));
 
-export const lookSync = (at: string): fs.BigIntStats | undefined =>
-  unlessCode(NOTHING, () => fs.lstatSync(at, { bigint: true, throwIfNoEntry: false }));
+export function lookSync(at: string): Stat | undefined {
+  const found = unlessCode(NOTHING, () => fs.lstatSync(at, { bigint: true, throwIfNoEntry: false }));
+  return found && toStat(found);
+}
 
 /** As `release`. */
 export function releaseSync(fd: number): void {
@@ -33,8 +35,19 @@ export function releaseSync(fd: number): void {
   }
 }
 
-/** Opens a plain file; undefined for anything else, and if it cannot be opened. */
-export function openPlainSync(path: string): { readonly fd: number; readonly stat: Stat } | undefined {
+/** Holds the directory `path` below `root` open for `use`. Undefined if it cannot be opened. */
+export function withDirectorySync<T>(root: number, path: string, use: (directory: number) => T): T | undefined {
+  const directory = openBeneathSync(root, path);
+  if (directory === undefined) return undefined;
+  try {
+    return use(directory);
+  } finally {
+    releaseSync(directory);
+  }
+}
+
+/** Holds a plain file open for `use`. Undefined for anything else, and if it cannot be opened. */
+export function withPlainSync<T>(path: string, use: (fd: number, stat: Stat) => T): T | undefined {
   let fd: number;
   try {
     fd = fs.openSync(path, OPEN_PLAIN);
@@ -42,14 +55,11 @@ export function openPlainSync(path: string): { readonly fd: number; readonly sta
     return undefined;
   }
   try {
-    const stat = toStat(fs.fstatSync(fd, { bigint: true }));
-    if (stat.type === "file") return { fd, stat };
-  } catch (error) {
+    const stat = statOfSync(fd);
+    return stat.type === "file" ? use(fd, stat) : undefined;
+  } finally {
     releaseSync(fd);
-    throw error;
   }
-  releaseSync(fd);
-  return undefined;
 }
 
 export function readAtSync(
@@ -99,16 +109,6 @@ export function fillSync(fd: number, { bytes, mode, seconds, owner }: Filling): 
   fs.fchmodSync(fd, mode);
   if (isGiven) giveSync(fd, owner.uid, owner.gid);
   return { ...found, stat: statOfSync(fd) };
-}
-
-export function rightsSync(root: number, path: string) {
-  const directory = openBeneathSync(root, path);
-  if (directory === undefined) return undefined;
-  try {
-    return rightsOfOpenSync(directory);
-  } finally {
-    releaseSync(directory);
-  }
 }
 
 export function rightsOfOpenSync(directory: number) {

@@ -4,7 +4,7 @@ import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import type { Disk, DiskAttributes, DiskFile, DiskLive } from "./disk.js";
 import { isChangeableSync } from "./dry-run.js";
 import { CREATE, openBeneathSync, writeBackSync } from "./native.js";
-import { secondsOf, toStat } from "./stat.js";
+import { secondsOf } from "./stat.js";
 import {
   fillSync,
   lookSync,
@@ -184,8 +184,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   }
 
   stat({ at }: Name): Stat | undefined {
-    const found = lookSync(at);
-    return found && toStat(found);
+    return lookSync(at);
   }
 
   list({ at }: Name): string[] | undefined {

@@ -52,7 +52,7 @@ export interface Attributes {
   /** Set as far as this process has the right to. */
   readonly owner?: FileOwner | undefined;
   /** Set on a file that has none yet. */
-  readonly xattrs?: Xattrs;
+  readonly xattrs?: Xattrs | undefined;
   /** The access ACL, which goes with `mode`, for a file that has none yet; undefined for none. */
   readonly acl?: Uint8Array | undefined;
 }

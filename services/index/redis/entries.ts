@@ -1,24 +1,12 @@
-import type { OperationId } from "../../model/operation.js";
+import type { RevisionInfo } from "../../model/file-info.js";
 import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
 
 /** What made a revision: a change through the service, one from outside that the service found, or a lost one. */
-export type RevisionKind = ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE" | "LOST";
+export type RevisionKind = RevisionInfo["kind"];
 
 /** One revision, from the record of the operation that made it. */
-export interface RevisionEntry {
-  readonly revision: number;
-  readonly operation: OperationId;
-  readonly kind: RevisionKind;
-  readonly timeMs: number;
-  readonly mode: number;
-  readonly sizeBytes: number;
-  /** The modification time of the file; undefined without a file, or when the time is unknown. */
-  readonly mtimeNs: bigint | undefined;
-  /** Empty for deletes. */
-  readonly sha256: Uint8Array;
-}
+export type RevisionEntry = Omit<RevisionInfo, "path" | "record" | "content" | "isCaptured">;
 
-const NOTHING = new Uint8Array();
 /** A captured file is a change from outside like any other. Directories have no such kinds. */
 const CAPTURED: Partial<Record<ChangeKind, RevisionKind>> = { WRITE: "EXTERNAL", DELETE: "EXTERNAL_DELETE" };
 
@@ -43,7 +31,7 @@ export function entriesOf(record: OperationRecord, change: PathChange): Revision
       mode: found?.mode ?? 0,
       sizeBytes: found?.sizeBytes ?? 0,
       mtimeNs: change.external.deleted ? undefined : change.external.mtimeNs,
-      sha256: found?.sha256 ?? NOTHING,
+      sha256: found?.sha256,
     });
   }
   entries.push({
@@ -54,7 +42,7 @@ export function entriesOf(record: OperationRecord, change: PathChange): Revision
     mode: change.content?.mode ?? 0,
     sizeBytes: change.content?.sizeBytes ?? 0,
     mtimeNs: change.content && change.mtimeNs,
-    sha256: change.content?.sha256 ?? NOTHING,
+    sha256: change.content?.sha256,
   });
   return entries;
 }

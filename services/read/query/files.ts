@@ -7,16 +7,9 @@ import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/stale-names.js";
-import {
-  type Handle,
-  ignoreNotPlain,
-  type LiveName,
-  NotPlainError,
-  type Stat,
-  unless,
-  type Volume,
-} from "../../volume/volume.js";
+import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Lineage } from "./lineage.js";
+import { asInvalid } from "./tree.js";
 
 /** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
 const LOOKS_MAX = 5;
@@ -270,11 +263,3 @@ function againIfStale(error: unknown, looks: number): "replaced" {
   if (!isStale(error) || looks >= LOOKS_MAX) throw error;
   return "replaced";
 }
-
-/** Names the path that the caller sent: the volume knows the file by another name. */
-const asInvalid =
-  (path: FilePath) =>
-  (error: unknown): never => {
-    if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
-    throw error;
-  };

@@ -5,7 +5,7 @@ import type { FileInfo } from "../../model/file-info.js";
 import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/path.js";
 import { isDenied } from "../../volume/denied.js";
 import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
-import { type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
+import { codeOf, type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
 import { Directories } from "./directories.js";
 import type { Files } from "./files.js";
 
@@ -132,10 +132,8 @@ export class Listing {
       if (error instanceof NotPlainError && !isTop) return [];
       if (isDenied(error) && !isTop) return "unreadable";
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path: directory, what: error.what });
-      if (error instanceof Error && "code" in error) {
-        if (error.code === "ENOENT") throw new PathNotFoundError({ path: directory });
-        if (error.code === "ENOTDIR") throw new PathNotPlainError({ path: directory, what: "file" });
-      }
+      if (codeOf(error) === "ENOENT") throw new PathNotFoundError({ path: directory });
+      if (codeOf(error) === "ENOTDIR") throw new PathNotPlainError({ path: directory, what: "file" });
       throw error;
     }
   }

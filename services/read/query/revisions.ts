@@ -1,10 +1,11 @@
 import { BackupVersionError, NoHistoryError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
+import { collected } from "../../model/batches.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { changeOf, contentAt, type OperationRecord, type PathChange } from "../../model/record.js";
+import { changeOf, contentAt, type PathChange } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
 import { type Baton, type Batons, batonName, isFinished, isWaiting } from "../../storage/protocol/batons.js";
@@ -104,8 +105,7 @@ export class Revisions {
 
   /** Up to `count` revisions, newest first, below revision `before` (0 for all). Throws PATH_NOT_FOUND. */
   async page(path: FilePath, before: number, count: number): Promise<{ revisions: RevisionInfo[]; more: boolean }> {
-    const revisions: RevisionInfo[] = [];
-    for await (const some of this.newest(path, before, count)) revisions.push(...some);
+    const revisions = await collected(this.newest(path, before, count));
     return { revisions, more: await this.hasOlder(path, revisions.at(-1)?.revision ?? 1) };
   }
 
@@ -208,10 +208,15 @@ export class Revisions {
 
   /** Reads one revision from its record. `hint` is the operation that the index names for it, which may be wrong. */
   private async full(path: FilePath, revision: number, head: Head, hint?: OperationId): Promise<RevisionInfo> {
-    const hinted = hint && (await this.heads.headAt(path, hint, revision).catch(ignoreDamage));
-    const entry = hinted && entryOf(hinted, revision);
-    const found = hinted && entry ? { entry, ...hinted } : await this.fromChain(path, revision, head);
-    return infoOf(path, found);
+    const hinted = hint && (await this.madeBy(hint, path, revision));
+    return infoOf(path, hinted || (await this.fromChain(path, revision, head)));
+  }
+
+  /** Undefined unless the record of `operation` can be read, and has made that revision. */
+  private async madeBy(operation: OperationId, path: FilePath, revision: number): Promise<Found | undefined> {
+    const head = await this.heads.headAt(path, operation, revision).catch(ignoreDamage);
+    const entry = head && entryOf(head, revision);
+    return entry && { entry, ...head };
   }
 
   /** Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision, and RevisionLostError. */
@@ -241,16 +246,13 @@ export class Revisions {
   private async fromChain(path: FilePath, revision: number, head: Head): Promise<Found> {
     const newest = entryOf(head, revision);
     if (newest) return { entry: newest, ...head };
-    if (head.change.baseRevision === revision) {
-      const base = await this.heads.headAt(path, head.change.baseOperation, revision).catch(ignoreDamage);
-      const entry = base && entryOf(base, revision);
-      if (entry) return { entry, ...base };
-    }
+    const { baseRevision, baseOperation } = head.change;
+    const base = baseRevision === revision && (await this.madeBy(baseOperation, path, revision));
+    if (base) return base;
     const near = await this.index.revisions(path, revision + 1, 2).catch(() => new Map<number, OperationId>());
     for (const operation of [near.get(revision), near.get(revision + 1)]) {
-      const hinted = operation && (await this.heads.headAt(path, operation, revision).catch(ignoreDamage));
-      const entry = hinted && entryOf(hinted, revision);
-      if (entry) return { entry, ...hinted };
+      const hinted = operation && (await this.madeBy(operation, path, revision));
+      if (hinted) return hinted;
     }
     // A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again.
     const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
@@ -276,22 +278,13 @@ function entryOf({ record, change }: Head, revision: number): RevisionEntry | un
 
 const headOf = ({ path, record }: RevisionInfo): Head => ({ record, change: changeOf(record, path) as PathChange });
 
-interface Found {
+interface Found extends Head {
   readonly entry: RevisionEntry;
-  readonly record: OperationRecord;
-  readonly change: PathChange;
 }
 
 const infoOf = (path: FilePath, { entry, record, change }: Found): RevisionInfo => ({
+  ...entry,
   path,
-  revision: entry.revision,
-  kind: entry.kind,
-  operation: entry.operation,
-  timeMs: entry.timeMs,
-  sizeBytes: entry.sizeBytes,
-  mode: entry.mode,
-  mtimeNs: entry.mtimeNs,
-  sha256: entry.sha256.length > 0 ? entry.sha256 : undefined,
   record,
   content: contentAt(change, entry.revision),
   ...(change.captured && { isCaptured: true }),

@@ -1,10 +1,11 @@
 /** The walk of a live tree for a change of all of it. Listings and captures have their own, which can be resumed. */
+
 import { EntryNotNamedError, PathNotPlainError } from "../../errors/index.js";
 import { problemOfName, shownName } from "../../model/entry-name.js";
 import { byText, mapInSlices, sortedInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { bytesOf } from "../../volume/live-entries.js";
-import { type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
+import { type EntryType, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 
 export interface WalkedEntry {
   readonly path: FilePath;
@@ -40,7 +41,7 @@ export async function* walk<Entry extends { readonly type: EntryType }>(
  * tree would leave that behind unnoticed.
  */
 export async function entriesIn(volume: Volume, directory: FilePath): Promise<WalkedEntry[]> {
-  const found = await unless(["ENOENT", "ENOTDIR"], volume.listLive(directory)).catch(notPlain(directory));
+  const found = await unless(["ENOENT", "ENOTDIR"], volume.listLive(directory)).catch(asInvalid(directory));
   const entries = await mapInSlices(found ?? [], (entry): WalkedEntry => {
     const path = `${directory}/${entry.name}` as FilePath;
     const bytes = bytesOf(entry);
@@ -72,7 +73,7 @@ export class Trees {
     };
     for await (const [{ path }, isLeft] of walk<WalkedEntry>({ path: directory, type: "directory" }, list)) {
       if (listed > this.entriesMax) return "large";
-      const stat = !isLeft && (await unless(["ENOENT"], volume.peek(path)).catch(notPlain(path)));
+      const stat = !isLeft && (await unless(["ENOENT"], volume.peek(path)).catch(asInvalid(path)));
       if (!stat) continue;
       if (stat.type === "other") throw new PathNotPlainError({ path, what: stat.type });
       all.push({ path, type: stat.type, mode: stat.mode });
@@ -81,7 +82,14 @@ export class Trees {
   }
 }
 
-const notPlain =
+/** What is at `path`, past the cache of a network volume; undefined for nothing, also where its directory is missing. */
+export async function peekAnew(volume: Volume, path: FilePath): Promise<Stat | undefined> {
+  await volume.refresh(path);
+  return await unless(["ENOENT"], volume.peek(path));
+}
+
+/** Names the path that the caller sent: the volume knows the file by another name. */
+export const asInvalid =
   (path: FilePath) =>
   (error: unknown): never => {
     if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });

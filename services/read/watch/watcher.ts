@@ -47,7 +47,7 @@ export class Watcher {
     const at = from && (yield* this.catchUp(from, signal));
     using heard = await this.feed.listen(this.inbox, signal);
     // Without a token, the watch begins at the end of the log. The feed may be behind and still send older changes.
-    let { position } = at ? { position: at } : await this.now();
+    let position = at ?? (await this.now());
     if (at) {
       // Reads what lies between the last page and the start of the feed. Later changes are in the inbox.
       const missing = sameLog(at, heard) ? yield* this.pages(at, signal, heard.sequence) : undefined;
@@ -78,13 +78,13 @@ export class Watcher {
 
   /** Sends what the log holds after the token `from`, and returns the position reached. */
   private async *catchUp(from: FeedPosition, signal: AbortSignal): AsyncGenerator<WatchEvent, FeedPosition> {
-    const { position: end } = await this.now();
+    const end = await this.now();
     if (sameLog(from, end) && from.sequence <= end.sequence) {
       const reached = yield* this.pages(from, signal, end.sequence);
       if (reached) return reached;
     }
     // The token belongs to an older log, or its position does not exist in this one.
-    const { position } = await this.now();
+    const position = await this.now();
     yield this.gap(position);
     return position;
   }
@@ -114,10 +114,10 @@ export class Watcher {
     return position;
   }
 
-  private async now(): Promise<{ position: FeedPosition }> {
+  private async now(): Promise<FeedPosition> {
     const position = await this.changes.end();
     if (!position) throw new IndexUnavailableError();
-    return { position };
+    return position;
   }
 
   /** After a gap the caller lists the files again, so the memory of what was sent to it starts anew. */

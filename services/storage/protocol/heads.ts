@@ -291,11 +291,6 @@ export function ignoreDamage(error: unknown): undefined {
   return undefined;
 }
 
-export function ignoreMissing(error: unknown): undefined {
-  if (!(error instanceof MissingRecordError)) throw error;
-  return undefined;
-}
-
 /**
  * Since when a path has held a change from outside over `head`, in milliseconds since 1970. That is the file's change
  * time, since programs can set any modification time. 0 means unknown: a file that last changed before `head` came

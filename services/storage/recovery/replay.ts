@@ -19,7 +19,7 @@ import { Generations } from "./generations.js";
 import type { CommitHistory, PathHistory } from "./history.js";
 import { Leftovers } from "./leftovers.js";
 import { Redoer } from "./redoer.js";
-import { ReplayLog } from "./replay-log.js";
+import { type ReadExtent, ReplayLog } from "./replay-log.js";
 import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
 import { inOrder, type Waves, waveOf } from "./waves.js";
 
@@ -130,13 +130,7 @@ export class Replay {
 
   private async begin(): Promise<Course> {
     const before = await this.boots.before();
-    const log = await ReplayLog.read(
-      this.parts.journals,
-      this.parts.checkpoints,
-      this.parts.batons,
-      "unresolved",
-      this.parallel,
-    );
+    const log = await this.readLog("unresolved");
     this.history = log.history();
     const { paths, leftOut } = this.history;
     const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
@@ -157,6 +151,11 @@ export class Replay {
       refused: [],
       republished: 0,
     };
+  }
+
+  private readLog(extent: ReadExtent): Promise<ReplayLog> {
+    const { journals, checkpoints, batons } = this.parts;
+    return ReplayLog.read(journals, checkpoints, batons, extent, this.parallel);
   }
 
   /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
@@ -259,14 +258,10 @@ export class Replay {
    * which a dead one left unfinished may have to read all journals, because by then checkpoints vouch for everything.
    */
   private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
-    this.history ??= (
-      await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "unresolved", this.parallel)
-    ).history();
+    this.history ??= (await this.readLog("unresolved")).history();
     const known = this.history.paths.get(path);
     if (known) return known;
-    this.wholeHistory ??= (
-      await ReplayLog.read(this.parts.journals, this.parts.checkpoints, this.parts.batons, "all", this.parallel)
-    ).history();
+    this.wholeHistory ??= (await this.readLog("all")).history();
     return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
   }
 

@@ -2,10 +2,11 @@ import { ChangedMeanwhileError } from "../../errors/index.js";
 import { allOf, batchesOf } from "../../model/each.js";
 import { TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
 import type { FilePath } from "../../model/path.js";
+import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf } from "../expansion.js";
 import type { TreeWork } from "./job.js";
-import { isCounted, peek, type Step, targetOf } from "./remainder.js";
+import { isCounted, type Step, targetOf } from "./remainder.js";
 
 /** A kill or a drain loses the batch under way, so that must not be hours of copying. A larger file still fits into one. */
 const BYTES_MAX = 1024 ** 3;
@@ -40,7 +41,7 @@ export class Batch {
   ): AsyncGenerator<Batch> {
     // Of a file only the size matters here, so a cached answer will do.
     const look = ({ kind, path }: Step) =>
-      kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peek(volume, path);
+      kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
     let batch = new Batch(volume, work);
     for await (const some of batchesOf(steps, LOOKS_PARALLEL)) {
       const stats = await allOf<(Stat | undefined)[]>(some.map(look));
@@ -103,7 +104,7 @@ export class Batch {
 
   /** Gives a directory that was left open the mode of its source. */
   private async close(path: FilePath, mode: number): Promise<void> {
-    if ((mode & OWN_BITS) === OWN_BITS || (await peek(this.volume, path))?.mode !== (mode | OWN_BITS)) return;
+    if ((mode & OWN_BITS) === OWN_BITS || (await peekAnew(this.volume, path))?.mode !== (mode | OWN_BITS)) return;
     this.push({ path, kind: "MAKE_DIRECTORY", source: undefined, mode, precondition: ANYTHING });
   }
 }

@@ -3,8 +3,8 @@
 import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { forEachInSlices, mapInSlices } from "../../model/event-loop.js";
 import { baseNameOf, type FilePath, problemOfPath } from "../../model/path.js";
-import { entriesIn, type WalkedEntry, walk } from "../../read/query/tree.js";
-import { type EntryType, type Stat, unless, type Volume } from "../../volume/volume.js";
+import { entriesIn, peekAnew, type WalkedEntry, walk } from "../../read/query/tree.js";
+import type { EntryType, Volume } from "../../volume/volume.js";
 import { assertCopied } from "./copies.js";
 import type { TreeWork } from "./job.js";
 
@@ -30,17 +30,12 @@ export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): F
 export const isCounted = ({ action }: TreeWork, { kind }: Step): boolean =>
   kind !== (action === "copy" ? "leave" : "enter");
 
-export async function peek(volume: Volume, path: FilePath): Promise<Stat | undefined> {
-  await volume.refresh(path);
-  return await unless(["ENOENT"], volume.peek(path));
-}
-
 /** Throws unless the source is there and, without `mayMerge`, the target is free. */
 export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge: boolean): Promise<Visit> {
-  const type = (await peek(volume, path))?.type;
+  const type = (await peekAnew(volume, path))?.type;
   if (!type) throw new PathNotFoundError({ path });
   if (type === "other") throw new PathNotPlainError({ path, what: type });
-  const there = target && (await peek(volume, target))?.type;
+  const there = target && (await peekAnew(volume, target))?.type;
   if (target && there && !mayMerge) throw new AlreadyExistsError({ path: target });
   return { path, type, there };
 }

@@ -1,16 +1,9 @@
 /** What travels to the threads of a `Filler`, and back. */
-import type { DirectoryRights } from "../../model/acl.js";
-import type { FileOwner, Xattrs } from "../volume.js";
 
-export interface FileAttributes {
-  readonly mode: number;
-  readonly specialBits?: number | undefined;
-  readonly mtimeNs: bigint;
-  readonly owner: FileOwner;
-  readonly xattrs?: Xattrs | undefined;
-  /** Undefined where the permission bits say all. */
-  readonly acl?: Uint8Array | undefined;
-}
+import type { DirectoryRights } from "../../model/acl.js";
+import type { Attributes, FileOwner } from "../volume.js";
+
+export type FileAttributes = Attributes & { readonly owner: FileOwner };
 
 export type FillStep = { readonly path: string } & (
   | /** Makes a directory that only this user can enter, and that hands nothing on. One that is there becomes so again. */

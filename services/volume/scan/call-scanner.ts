@@ -14,9 +14,10 @@ import {
   type Scanner,
   STATS_MAX,
   textOf,
+  unreadable,
   type Wanted,
 } from "./scanner.js";
-import { inTheWay, readSteadily, unreadable } from "./steady-read.js";
+import { inTheWay, readSteadily } from "./steady-read.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
 /** Calls of one job that wait for the server at once. Writers share the pool with them. */

@@ -2,9 +2,10 @@
  * Reads the live tree in bulk. A scanner changes nothing, follows no link and crosses no mount (I12). `ThreadScanner`
  * serves local volumes, and `CallScanner` all others.
  */
+
 import type { DirectoryRights } from "../../model/acl.js";
 import type { FilePath } from "../../model/path.js";
-import type { Stat, Xattrs } from "../volume.js";
+import { codeOf, type Stat, type Xattrs } from "../volume.js";
 
 /** How often a file is read that changes meanwhile. */
 export const READS_MAX = 3;
@@ -23,6 +24,13 @@ export interface Obstacle {
   readonly is: "mount" | "special" | "changing" | "unreadable";
   /** The errno, for "unreadable". */
   readonly code?: string | undefined;
+}
+
+/** Throws an error that has no errno. */
+export function unreadable(error: unknown): Obstacle {
+  const code = codeOf(error);
+  if (code === undefined) throw error;
+  return { is: "unreadable", code };
 }
 
 /** A state that an entry has had: all of it belongs to one instant. */

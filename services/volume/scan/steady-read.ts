@@ -18,7 +18,7 @@ import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { threadVolumes } from "../thread.js";
 import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
-import { type Entry, isUnchanged, type Looked, type Missing, type Obstacle, READS_MAX } from "./scanner.js";
+import { type Entry, isUnchanged, type Looked, type Missing, type Obstacle, READS_MAX, unreadable } from "./scanner.js";
 import { awaitWrites, openUntouched } from "./untouched.js";
 
 const CHUNK_BYTES = 512 * 1024;
@@ -119,12 +119,6 @@ export async function readSteadily(volume: Volume, path: FilePath, reading: Read
       return unreadable(error);
     }
   return { is: "changing" };
-}
-
-export function unreadable(error: unknown): Obstacle {
-  const code = codeOf(error);
-  if (code === undefined) throw error;
-  return { is: "unreadable", code };
 }
 
 /** What the failure to open a directory on the way to `path` says. Throws what proves nothing. */

@@ -24,6 +24,7 @@ import {
   READS_MAX,
   STATS_MAX,
   textOf,
+  unreadable,
   type Wanted,
 } from "./scanner.js";
 import { awaitWritesSync, namesSync, openUntouchedSync } from "./untouched.js";
@@ -32,12 +33,6 @@ const STATX_ATTR_MOUNT_ROOT = 0x2000;
 const scratch = new Uint8Array(STATX_BYTES);
 const view = new DataView(scratch.buffer);
 const isMount = (): boolean => (view.getUint32(8, true) & STATX_ATTR_MOUNT_ROOT) !== 0;
-
-function unreadable(error: unknown): Obstacle {
-  const code = codeOf(error);
-  if (code === undefined) throw error;
-  return { is: "unreadable", code };
-}
 
 /** The attributes of `name`, or of `fd` itself for "". Undefined for ENOENT. */
 function statSync(fd: number, name: string): Stat | undefined {

@@ -15,7 +15,6 @@ import { type Group, intentOf } from "./group.js";
 import { Lending, replacedBy } from "./lending.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
-import type { Plan } from "./plan.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
 import { FilePermissions, isUnowned, type NewDirectory } from "./rights.js";
@@ -62,7 +61,7 @@ export class Execute {
     this.lending = new Lending(store, limits);
   }
 
-  async run(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
+  async run(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
@@ -72,7 +71,7 @@ export class Execute {
       if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
       if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
       const own = prepared.paths[part] as PreparedPath;
-      files[part] = source && (await this.fill(plan, locked, own, path, paths, part, source, timeMs));
+      files[part] = source && (await this.fill(locked, own, path, paths, part, source, timeMs));
       locked.assertHeld();
     });
     return { files, directories };
@@ -116,7 +115,6 @@ export class Execute {
   }
 
   private async fill(
-    plan: Plan,
     locked: LockedOperation,
     { file, look }: PreparedPath,
     base: PathBase,
@@ -138,7 +136,7 @@ export class Execute {
       return await stageLink(this.volume, locked, base, part, found.target, { owner: found.owner, mtimeNs });
     }
     let written = found;
-    const { id } = plan.operation;
+    const { id } = locked.plan.operation;
     const borrowing =
       written.from && !written.held ? await this.lending.of(id, source, base, bases, written.from.known) : undefined;
     if (borrowing?.own) {
@@ -173,7 +171,7 @@ export class Execute {
     else if (written.body && !held) await handle.writeBack();
     const { body: kept, inspected: readBack } = written.body
       ? { body: written.body, inspected: filled }
-      : await this.keep(plan, locked, handle, part, bases.length, sizeBytes);
+      : await this.keep(locked, handle, part, bases.length, sizeBytes);
     const body = borrowing && "object" in kept ? { ...kept, loan: borrowing.loan } : kept;
     if (isShut) await handle.setAttributes({ ...wanted, xattrs: {}, acl: undefined }).then(() => handle.sync());
     const inspected = isShut ? readBack && { ...readBack, stat: await handle.stat() } : readBack;
@@ -304,15 +302,8 @@ export class Execute {
    * On a network volume the flush comes first. There the file may get its space only when it is flushed. If the copy
    * took the last of it, the flush would fail and end the replica; a copy that finds none is a clean error (I11).
    */
-  private async keep(
-    plan: Plan,
-    locked: LockedOperation,
-    handle: Handle,
-    part: number,
-    paths: number,
-    sizeBytes: number,
-  ) {
-    const { id } = plan.operation;
+  private async keep(locked: LockedOperation, handle: Handle, part: number, paths: number, sizeBytes: number) {
+    const { id } = locked.plan.operation;
     const staged = locked.attempt.stagedAt;
     const name = this.volume.control(paths === 1 ? staged : `${staged}/${writeLeaf(part)}`);
     const isSynced = this.volume.kind === "network";

@@ -30,7 +30,6 @@ export async function give(
 ): Promise<Given> {
   const { path } = base.intent;
   const before = replacedFile(base);
-  const bytesOf = (content: Content | undefined) => (content ? store.read(content) : none());
   const repeat = (content: Content, revision: number, of = path): Given => ({
     chunks: store.read(content),
     known: { content, path: of, revision },
@@ -38,7 +37,7 @@ export async function give(
   });
   switch (source.from) {
     case "bytes":
-      return { chunks: one(source.bytes), known: undefined, attributes: before };
+      return { chunks: chunksOf(store, undefined, source.bytes), known: undefined, attributes: before };
     case "revision":
       return repeat(await source.find(), source.revision);
     case "base":
@@ -46,11 +45,11 @@ export async function give(
     case "append": {
       const ends: number[] = [];
       for (const length of source.parts ?? []) ends.push((ends.at(-1) ?? before?.sizeBytes ?? 0) + length);
-      return { chunks: joined(bytesOf(before), one(source.bytes)), ends, known: undefined, attributes: before };
+      return { chunks: chunksOf(store, before, source.bytes), ends, known: undefined, attributes: before };
     }
     case "patch":
       checkEdits(source.edits, before?.sizeBytes ?? 0);
-      return { chunks: edited(bytesOf(before), source.edits), known: undefined, attributes: before };
+      return { chunks: edited(chunksOf(store, before), source.edits), known: undefined, attributes: before };
     case "path": {
       const moved = bases.find(({ intent }) => intent.path === source.path) as PathBase;
       return repeat(moved.content as Content, moved.revision, source.path);
@@ -63,14 +62,10 @@ export async function give(
   }
 }
 
-async function* none(): AsyncGenerator<Uint8Array> {}
-
-async function* one(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  if (bytes.length > 0) yield bytes;
-}
-
-async function* joined(...parts: AsyncIterable<Uint8Array>[]): AsyncGenerator<Uint8Array> {
-  for (const part of parts) yield* part;
+/** The bytes of `content`, followed by `more`. */
+async function* chunksOf(store: Pick<Store, "read">, content: Content | undefined, more?: Uint8Array) {
+  if (content) yield* store.read(content);
+  if (more?.length) yield more;
 }
 
 /** Throws INVALID_ARGUMENT for an edit beyond the end of the content. Offsets count in the content before all edits. */

@@ -19,7 +19,7 @@ export interface Stages {
   lock(plan: Plan): Promise<LockedOperation | Rider>;
   prepare(plan: Plan, locked: LockedOperation): Promise<Prepared>;
   backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base>;
-  execute(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged>;
+  execute(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged>;
   verify(locked: LockedOperation, staged: Staged): Promise<Verified>;
   commit(plan: Plan, locked: LockedOperation, base: Base, verified: Verified): Promise<Receipt>;
   recover(plan: Plan, locked: LockedOperation, failure: unknown): Promise<Receipt>;
@@ -29,27 +29,32 @@ export interface Stages {
  * The life of one operation. The order of the stages stands here alone: no stage knows the next one. A small write goes
  * to the volume in `prepare` and in `commit`; docs/internals/architecture.md follows it step by step.
  */
-async function run(operation: Operation, on: Observed): Promise<Receipt> {
-  const plan = await on.validate(operation);
+async function run(operation: Operation, on: Stages, stage: Stage): Promise<Receipt> {
+  const plan = await stage("validate", () => on.validate(operation).catch(untouched));
   if (operation.validateOnly)
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
-  const turn = await on.lock(plan);
-  if (turn instanceof Rider) return await on.ride(turn);
+  const turn = await stage("lock", () => on.lock(plan).catch(untouched));
+  // To a rider, all stages of its carrier are its stage `commit`.
+  if (turn instanceof Rider) return await stage("commit", () => turn.receipt);
   await using locked = turn;
-  return await (locked.group ? locked.group.carriedBy(change(plan, locked, on), locked) : change(plan, locked, on));
+  const changing = change(plan, locked, on, stage);
+  return await (locked.group ? locked.group.carriedBy(changing, locked) : changing);
 }
 
-async function change(plan: Plan, locked: LockedOperation, on: Stages): Promise<Receipt> {
+async function change(plan: Plan, locked: LockedOperation, on: Stages, stage: Stage): Promise<Receipt> {
   try {
-    const prepared = await on.prepare(plan, locked);
-    const base = await on.backup(plan, locked, prepared);
-    const staged = await on.execute(plan, locked, prepared, base);
-    const verified = await on.verify(locked, staged);
-    return await on.commit(plan, locked, base, verified);
+    const prepared = await stage("prepare", () => on.prepare(plan, locked));
+    const base = await stage("backup", () => on.backup(plan, locked, prepared));
+    const staged = await stage("execute", () => on.execute(locked, prepared, base));
+    const verified = await stage("verify", () => on.verify(locked, staged));
+    return await stage("commit", () => on.commit(plan, locked, base, verified));
   } catch (failure) {
-    return await on.recover(plan, locked, failure);
+    return await stage("recover", () => on.recover(plan, locked, failure));
   }
 }
+
+/** Runs `call` as the stage of that name. */
+export type Stage = <Result>(name: StageName, call: () => Promise<Result>) => Promise<Result>;
 
 /** Wraps each stage from outside, for spans, metrics and incidents. */
 export interface Observer {
@@ -90,10 +95,11 @@ export class Pipeline {
     // All restores together keep to a quarter of the limit, so they leave their callers' shares alone.
     using _place = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
     this.operations += 1;
-    const observed = new Observed(operation, this.stages, this.observer);
+    const timings: StageTiming[] = [];
+    const stage = observedStages(this.observer, operation, timings);
     try {
-      const receipt = await run(operation, observed).catch((error: unknown) => earlier(operation, error));
-      return { receipt, timings: observed.timings };
+      const receipt = await run(operation, this.stages, stage).catch((error: unknown) => earlier(operation, error));
+      return { receipt, timings };
     } finally {
       this.operations -= 1;
       this.endedMs = performance.now();
@@ -102,63 +108,18 @@ export class Pipeline {
 }
 
 /** Wraps the stages for one operation: calls the observer, and measures how long each stage takes. */
-class Observed implements Stages {
-  readonly timings: StageTiming[] = [];
-
-  constructor(
-    private readonly operation: Operation,
-    private readonly stages: Stages,
-    private readonly observer: Observer,
-  ) {}
-
-  validate(operation: Operation): Promise<Plan> {
-    return this.at("validate", () => this.stages.validate(operation).catch(untouched));
-  }
-
-  lock(plan: Plan): Promise<LockedOperation | Rider> {
-    return this.at("lock", () => this.stages.lock(plan).catch(untouched));
-  }
-
-  /** To a rider, all stages of its carrier are its stage `commit`. */
-  ride(rider: Rider): Promise<Receipt> {
-    return this.at("commit", () => rider.receipt);
-  }
-
-  prepare(plan: Plan, locked: LockedOperation): Promise<Prepared> {
-    return this.at("prepare", () => this.stages.prepare(plan, locked));
-  }
-
-  backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
-    return this.at("backup", () => this.stages.backup(plan, locked, prepared));
-  }
-
-  execute(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
-    return this.at("execute", () => this.stages.execute(plan, locked, prepared, base));
-  }
-
-  verify(locked: LockedOperation, staged: Staged): Promise<Verified> {
-    return this.at("verify", () => this.stages.verify(locked, staged));
-  }
-
-  commit(plan: Plan, locked: LockedOperation, base: Base, verified: Verified): Promise<Receipt> {
-    return this.at("commit", () => this.stages.commit(plan, locked, base, verified));
-  }
-
-  recover(plan: Plan, locked: LockedOperation, failure: unknown): Promise<Receipt> {
-    return this.at("recover", () => this.stages.recover(plan, locked, failure));
-  }
-
-  private async at<Result>(stage: StageName, call: () => Promise<Result>): Promise<Result> {
+export function observedStages(observer: Observer, operation: Operation, timings: StageTiming[]): Stage {
+  return async (stage, call) => {
     const startMs = performance.now();
     try {
-      return await this.observer.stage(stage, this.operation, call);
+      return await observer.stage(stage, operation, call);
     } catch (error) {
       if (error instanceof SafeOperationError) error.stage ??= stage;
       throw error;
     } finally {
-      this.timings.push({ stage, durationMs: performance.now() - startMs });
+      timings.push({ stage, durationMs: performance.now() - startMs });
     }
-  }
+  };
 }
 
 /**

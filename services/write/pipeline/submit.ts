@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { IndexUnavailableError } from "../../errors/index.js";
 import type { LargeChange } from "../../model/large-change.js";
-import type { LeaseId, OperationId } from "../../model/operation.js";
-import type { Check, Intent, Lease, LinkRights, Operation } from "../../model/operation-request.js";
+import type { OperationId } from "../../model/operation.js";
+import type { Check, Intent, Operation } from "../../model/operation-request.js";
 import { isRefusedByMove } from "../../redis/moves.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
@@ -13,7 +13,9 @@ import { notPublished } from "./published.js";
 import { requestSha256 } from "./request-digest.js";
 
 /** A change as a handler or a restore requests it. */
-export interface Submission {
+export interface Submission
+  extends Omit<Operation, "id" | "isRepeatable" | "requestSha256" | "checks" | "under" | "isAlone"> {
+  /** In any order, as the checks are. */
   readonly intents: readonly Intent[];
   readonly checks?: readonly Check[];
   /** In the place of both: a large transaction, which does not go through the pipeline. It needs `asked`. */
@@ -22,23 +24,6 @@ export interface Submission {
   readonly asked?: unknown;
   /** Empty when the caller gave none. The operation gets one then, and a repeated call is a new operation. */
   readonly requestId: string;
-  /** Who asks for the change; empty for a caller without a name. */
-  readonly identity: string;
-  readonly validateOnly: boolean;
-  readonly lockWaitMs: number;
-  /** The client lock under which the operation acts. */
-  readonly underLock?: LeaseId | undefined;
-  readonly priority: number;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly traceId: string;
-  /** A lease on all its paths that the caller holds already. The operation then acquires none. */
-  readonly standing?: Lease | undefined;
-  /** The rights of the caller. Without them, the change makes no new symbolic link. */
-  readonly linkRights?: LinkRights | undefined;
-  /** A step of a restore, an undo or an import. */
-  readonly isRestore?: boolean;
-  readonly spanId?: string;
-  readonly signal: AbortSignal;
 }
 
 /** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
@@ -81,7 +66,7 @@ async function withPublication({ receipt, timings }: Finished, resolver: Resolve
 }
 
 /** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
-function toOperation({ asked, ...wanted }: Submission, id: OperationId, isAlone: boolean): Operation {
+export function toOperation({ asked, ...wanted }: Submission, id: OperationId, isAlone = false): Operation {
   const intents = wanted.intents.toSorted(byPath);
   const checks = (wanted.checks ?? []).toSorted(byPath);
   return {
