@@ -15,7 +15,7 @@ Tasks compete for one thing: *the history*, the right of one task in a replica t
 
 1. **A task that waits does not have the history.** That holds for each wait for a replica, and for each task that it starts. So no cycle of waits can form.
    The scheduler checks it whenever a task starts another one.
-2. **A task pauses for one of higher priority,** wherever a pause loses no work: before each attempt, and within a rewrite of packs or a search for expired revisions.
+2. **A task pauses for one of higher priority,** wherever a pause loses no work: before each attempt and each step of packing, and within a rewrite of packs or a search for expired revisions.
    On a full volume it goes on, since all need the room that it makes. A waiting task is passed for 2 s by each higher priority, and then gets at least 200 ms.
 
 Small changes and reads are no tasks, and wait for none.`;
@@ -34,7 +34,7 @@ Calls may draw seven eighths of the room, as a [scarce place](../caller-limits.m
 The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of the budget. From three quarters on,
 freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
 
-Not drawn, and so bounded only by their own limits and the governor, are: bytes in the flow-control windows of calls that wait, the directory that a listing or a walk
+Not drawn, and so bounded only by their own limits and the governor, are: what each watch has sent last, bytes in the flow-control windows of calls that wait, the directory that a listing or a walk
 is sorting, the batches of tree jobs before their transactions, verification, and shipping.`;
 
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>

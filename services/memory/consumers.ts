@@ -54,7 +54,6 @@ export const CACHES = {
   headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
   receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },
   provenChanges: { what: "changes that watches have checked", ...per("change", 250), limit: 100_000 },
-  sentRevisions: { what: "what each watch has sent last", ...per("path", 200, Infinity), limit: 10_000 },
   // The names wait for the call for the next page.
   listings: { what: "sorted names of large directories", ...per("entry", 100, 30_000), limit: "listEntriesMax" },
   reportPages: { what: "sums of the pages of reports", ...inBytes, limit: 16 * MIB },

@@ -232,6 +232,11 @@ export const WAITS = {
     who: "a batch of a capture, since a series of them would overtake that pack each time",
     limit: "one pack, or 60 s; then it goes ahead",
   },
+  mirror: {
+    for: "a pack from the mirror",
+    who: "a task that has met a damaged pack. On a full volume it keeps the history",
+    limit: "the time limits of the mirror's store; then it saves what it can",
+  },
   shipping: { for: "shipping to the mirror", who: "a mirror wait", limit: "the deadline of the call" },
 } as const satisfies Record<string, Wait>;
 export type WaitName = keyof typeof WAITS;

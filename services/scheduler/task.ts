@@ -29,6 +29,8 @@ export class Task {
   /** How many of its steps under way lose nothing by a pause. */
   pausable = 0;
   private readonly waits: Awaited[] = [];
+  /** How many of its steps wait for something other than the history. */
+  private away = 0;
   private queued: Promise<void> | undefined;
   private hasEnded = false;
 
@@ -49,10 +51,6 @@ export class Task {
     return awaited?.task ? awaited.task.obstacle : awaited;
   }
 
-  get shouldGiveWay(): boolean {
-    return this.history.holder === this && this.history.isAwaited;
-  }
-
   /** Takes the history, if its row needs that. Steps that run side by side share one wait. */
   async enter(): Promise<void> {
     const { priority } = TASKS[this.name];
@@ -61,7 +59,7 @@ export class Task {
       this.history.enter(this, PRIORITIES.indexOf(priority), this.signal),
     ).finally(() => {
       this.queued = undefined;
-      if (this.hasEnded || this.waits.length > 0) this.history.leave(this);
+      if (this.hasEnded || this.away > 0) this.history.leave(this);
     });
     await this.queued;
   }
@@ -69,11 +67,20 @@ export class Task {
   /** Runs `wait` without the history, and takes that again. */
   async aside<T>(awaited: Awaited, wait: () => Promise<T>): Promise<T> {
     this.history.leave(this);
+    this.away += 1;
     try {
       return await this.showing(awaited, wait);
     } finally {
-      if (this.waits.length === 0) await this.enter();
+      this.away -= 1;
+      if (this.away === 0) await this.enter();
     }
+  }
+
+  /** Pauses while a task of higher priority has or awaits the history. Undefined if the task goes on at once. */
+  giveWay(): Promise<void> | undefined {
+    if (this.history.holder !== this || !this.history.isAwaited) return this.queued;
+    this.history.leave(this);
+    return this.enter();
   }
 
   end(): void {

@@ -37,10 +37,7 @@ export function waitForReplica<T>(
 }
 
 /** Lets tasks of higher priority have the history first, if any waits for it. */
-export async function giveWay(): Promise<void> {
-  const task = currentTask();
-  if (task?.shouldGiveWay) await task.aside({ what: "the history", sinceMs: performance.now() }, async () => undefined);
-}
+export const giveWay = (): Promise<void> | undefined => currentTask()?.giveWay();
 
 /** Runs a long step whose result still counts after other tasks have added packs, so that it may pause anywhere. */
 export async function pausably<T>(step: () => Promise<T>): Promise<T> {
@@ -54,7 +51,4 @@ export async function pausably<T>(step: () => Promise<T>): Promise<T> {
 }
 
 /** For loops that such a step may be in. Undefined if the task goes on. */
-export function giveWayIfPausable(): Promise<void> | undefined {
-  const task = currentTask();
-  return task?.pausable && task.shouldGiveWay ? giveWay() : undefined;
-}
+export const giveWayIfPausable = (): Promise<void> | undefined => (currentTask()?.pausable ? giveWay() : undefined);

@@ -27,7 +27,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "two blank batons have the same name",
-    file: BATONS,
+    file: "services/storage/protocol/hot-batons.js",
     text: "blankId: () =>",
     planted: 'blankId: () => "same" ||',
     suite: "cold races",

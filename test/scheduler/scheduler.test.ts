@@ -104,6 +104,21 @@ test("a task pauses only in a step that may, and only for a higher priority", as
   assert.deepEqual(done, ["beside an equal", "packing", "purge", "resumed", "ended", "batch of a capture"]);
 });
 
+test("all steps of a task that run side by side pause together", async () => {
+  const scheduler = new Scheduler();
+  const done: string[] = [];
+  await scheduler.run("prune", undefined, async () => {
+    void scheduler.start("packing", () => turn().then(() => done.push("packing")));
+    await turn();
+    const step = async (name: string): Promise<void> => {
+      await giveWay();
+      done.push(name);
+    };
+    await Promise.all(["one", "other"].map(step));
+  });
+  assert.deepEqual([done[0], done.length], ["packing", 3]);
+});
+
 test("single tasks run one at a time, and one that would wait for another is refused", async () => {
   const scheduler = new Scheduler();
   const gate = Promise.withResolvers<void>();

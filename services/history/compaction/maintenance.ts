@@ -1,7 +1,7 @@
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/waiting.js";
 import { allows } from "../../old-formats/capabilities.js";
-import { giveWay, pausably } from "../../scheduler/waits.js";
+import { giveWay, pausably, waitFor } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
 import { isFull } from "../../volume/spending.js";
@@ -99,6 +99,7 @@ export class Maintenance {
     await this.tendTables();
     const compaction = await Compaction.begin(this.dependencies, this);
     while (!compaction.isDone) {
+      if (!steps.isTight) await giveWay();
       // What fails here is reported when retention has its own turn.
       if (await steps.isCramped()) await this.makeRoom?.().catch(() => undefined);
       await steps.run(async () => {
@@ -303,7 +304,8 @@ export class Maintenance {
    */
   private async mend(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
     const { volume, warn } = this.dependencies;
-    const { result } = (await this.packWanted?.emit(damage.pack, this.signal)[0]) ?? {};
+    const fetch = async () => await this.packWanted?.emit(damage.pack, this.signal)[0];
+    const { result } = (await (this.steps.isTight ? fetch() : waitFor("mirror", fetch))) ?? {};
     if (result === "fetched") return;
     this.mended.add(damage.pack);
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));

@@ -1,6 +1,6 @@
 import type { Volume } from "../../volume/volume.js";
 import type { PackKey } from "./keys.js";
-import { PackDamagedError } from "./pack.js";
+import type { PackDamagedError } from "./pack.js";
 import type { Work } from "./work.js";
 
 export interface PackDependencies {

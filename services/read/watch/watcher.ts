@@ -1,6 +1,6 @@
+import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../../errors/index.js";
 import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
-import { Cache } from "../../memory/cache.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
@@ -9,6 +9,9 @@ import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox } from "./inbox.js";
 import { covers, type WatchScope } from "./scope.js";
+
+/** For so many paths a watch remembers the revision that it has sent last. */
+const PATHS_MAX = 10_000;
 
 /** `position` becomes the event's resume token: a later watch continues after it. */
 export type WatchEvent =
@@ -30,7 +33,11 @@ const PAGE_MAX = 500;
  */
 export class Watcher {
   private readonly inbox: Inbox;
-  private readonly sent = new Cache<FilePath, { readonly revision: number; readonly timeMs: number }>("sentRevisions");
+  /** No cache of the budget: a path that is forgotten early could miss a revision. */
+  private readonly sent = new LRUCache<FilePath, { readonly revision: number; readonly timeMs: number }>({
+    maxSize: PATHS_MAX,
+    sizeCalculation: () => 1,
+  });
 
   constructor(
     private readonly feed: Feed,

@@ -39,7 +39,8 @@ export async function noteFound(volume: Volume, name: string): Promise<void> {
   await volume.syncDirectory(volume.control(FOUND));
 }
 
+/** Durably, also if it is there: other code makes it without a flush, and so may a replica that dies. */
 export async function makeFound(volume: Volume): Promise<void> {
-  if (await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]))
-    await volume.syncDirectory(volume.control("."));
+  await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]);
+  await volume.syncDirectory(volume.control("."));
 }
