@@ -2,7 +2,6 @@
 import type { Plant } from "./plants.js";
 
 const FILES = "services/storage/protocol/baton-files.js";
-const BATONS = "services/storage/protocol/batons.js";
 const BARRIER = "services/history/coordination/barrier.js";
 const RETIREMENT = "services/history/coordination/retirement.js";
 
