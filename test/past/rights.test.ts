@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../services/access/caller.js";
 import { CallerLimits } from "../../services/api/grpc/caller-limits.js";
+import { until } from "../../services/model/waiting.js";
 import { Cleanup } from "../support/cleanup.js";
 import { file } from "../system/bad-case.js";
 import { Guarded } from "../system/guarded.js";
@@ -101,8 +101,15 @@ test("reads of the past count against a caller's bytes", async () => {
     const admit = limitsOf(1_000);
     const stop = new AbortController();
     const pacing = admit("a", rpc).pace?.(message, stop.signal);
-    await turn();
-    assert.throws(() => admit("a", rpc), /bytes a second/);
+    // It counts the bytes in slices, which may take a turn of the event loop, and the next one if that is used up.
+    const refusal = await until({ attemptsMax: 1_000, pauseMs: 1 }, async () => {
+      try {
+        return void admit("a", rpc);
+      } catch (error) {
+        return error;
+      }
+    });
+    assert.match(String(refusal), /bytes a second/);
     stop.abort();
     await pacing?.catch(() => undefined);
   }
