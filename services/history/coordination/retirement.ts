@@ -139,7 +139,10 @@ export class Retirement {
   /** Reports a round that has waited too long for the same replica. */
   private isLate(round: Round, held: BarrierHeldError): boolean {
     // Runs lie minutes apart, so a first look says nothing: that replica may just have started.
-    if (round.wait?.message !== held.message) round.wait = { message: held.message, sinceMs: performance.now() };
+    if (round.wait?.message !== held.message) {
+      round.wait = { message: held.message, sinceMs: performance.now() };
+      return false;
+    }
     const isLate = performance.now() - round.wait.sinceMs >= HELD_FACTOR * this.dependencies.limits.incarnationDeadMs;
     if (isLate) this.dependencies.barrierHeld(held);
     return isLate;
