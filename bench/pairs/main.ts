@@ -22,7 +22,8 @@ const titleOf = (replicaCount: number, [first, second]: readonly CallName[]) => 
 /** At one replica the order of a pair means nothing. At two, each call goes to the older one in half of its pairs. */
 function pairsAt(replicaCount: number): Array<readonly [CallName, CallName]> {
   const isTaken = (row: number, column: number): boolean => {
-    if (replicaCount === 1) return row <= column;
+    // A replica refuses a second verification, as VerifyStore says.
+    if (replicaCount === 1) return row < column || (row === column && CALL_NAMES[row] !== "verify");
     return HAS_BOTH_ORDERS || row <= column === ((row + column) % 2 === 0);
   };
   return CALL_NAMES.flatMap((first, row) =>
@@ -52,6 +53,8 @@ async function measure(cleanup: Cleanup, replicaCount: number): Promise<Findings
   };
   const pairs: Pair[] = [];
   for (const [at, [first, second]] of pairsAt(replicaCount).entries()) {
+    // A purge reads all packs, and the store grows with each pair. So each row takes the time of its call anew.
+    if (first !== pairs.at(-1)?.calls[0].name) aloneMs[0]!.delete(first);
     const [firstMs, secondMs] = [await aloneMsOf(first, 0), await aloneMsOf(second, replicaCount - 1)];
     // The shorter call begins so early that it would end before the longer one.
     const delayMs = (firstMs - secondMs) * ((at * GOLDEN_RATIO) % 1);

@@ -78,7 +78,7 @@ export function backgroundPage(): Page {
     "## Long calls",
     "They need nothing alone, and so never give way. Each starts tasks of the first table where it needs the history.",
     tableOf(["task", "does"], long),
-    "## Waits for other replicas",
+    "## Waits",
     tableOf(["a wait for", "is made by", "lasts at most"], waits),
     "## Periodic tasks",
     "They need nothing alone either. A failed run is reported, and the next one follows.",

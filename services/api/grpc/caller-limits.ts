@@ -107,8 +107,8 @@ const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly ob
   writes.length + (write ? 1 : 0);
 
 /** The parts of a message of a stream that may have content. A list of operations has none. */
-const carriersIn = ({ part, write, writes = [] }: { part?: { case?: string }; write?: object; writes?: object[] }) =>
-  part?.case === "operations" ? [] : [{ part, write }, ...writes];
+const carriersIn = ({ writes = [], ...rest }: { part?: { case?: string }; writes?: object[] }) =>
+  rest.part?.case === "operations" ? [] : [rest, ...writes];
 
 const isEmptyChunk = ({ part }: { part?: { case?: string } }): boolean => part?.case === "chunk";
 

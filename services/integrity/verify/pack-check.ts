@@ -31,13 +31,13 @@ interface Damage {
 
 /**
  * Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. `paths` are
- * all packed paths of the tree, if they are few.
+ * all packed paths of the tree, if they are few. Returns "replaced" for a pack that has gone before it was read.
  */
 export async function* checkPack(
   scope: VerifyContext,
   pack: PackRef,
   paths?: readonly FilePath[],
-): AsyncGenerator<Finding> {
+): AsyncGenerator<Finding, unknown> {
   const storeName = `${PACKS_DIRECTORY}/${pack.name}`;
   let damage = await damageIn(scope, pack, paths);
   const again = (): Promise<Damage> => {
@@ -64,7 +64,8 @@ export async function* checkPack(
   if (damage.lost.length > 0 && (yield* fetchLenders(scope))) damage = await again();
   const { places, hit, lost, isMissing } = damage;
   // Compaction may have replaced the pack meanwhile (H6).
-  if ((!isMissing && places.size + lost.length === 0) || !(await counts(scope, pack))) return;
+  if (!isMissing && places.size + lost.length === 0) return;
+  if (!(await counts(scope, pack))) return "replaced";
   if (isMissing) return yield { problem: "MISSING", storeName, message: `${storeName} is missing. ${FROM_BACKUP}` };
 
   const result = scope.dryRun ? undefined : await repair(scope, pack, damage);
@@ -82,6 +83,7 @@ export async function* checkPack(
   for (const held of hit) yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, "");
   const advice = " Write a copy of it to any path of the volume, and verify again.";
   for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
+  return undefined;
 }
 
 /** A content may be lost only because its lender lies in a damaged pack whose turn has not come. True if one is back. */

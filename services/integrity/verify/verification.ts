@@ -1,6 +1,6 @@
 import { ManifestLostError } from "../../history/manifest/witness.js";
 import { fromPack } from "../../history/packs/failures.js";
-import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
+import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
 import { Throttle } from "../../history/packs/throttle.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
@@ -82,9 +82,7 @@ export class Verification {
       yield* this.step("history/manifests", this.checkManifest());
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
-      const { packs, heads } = await scope.manifest();
-      const paths = heads && scope.tree !== "" ? await this.fewPackedPaths() : undefined;
-      for (const pack of packs) yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack, paths));
+      yield* this.checkPacks();
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("snapshots", checkSnapshots(scope));
@@ -100,6 +98,24 @@ export class Verification {
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
       const message = `The verification cannot go on: ${error.message}. Stop all replicas and run \`safefile-server repair DIR\`.`;
       yield this.counted({ problem: "CORRUPT", storeName: "history", message });
+    }
+  }
+
+  /** Only its records lead to the live files of a tree. So for a tree, it follows a replaced pack to its successors. */
+  private async *checkPacks(): AsyncGenerator<Finding> {
+    const { scope } = this;
+    const seen = new Set<string>();
+    for (let isDue = true; isDue; ) {
+      isDue = false;
+      const { packs, heads } = await scope.manifest();
+      const paths = heads && scope.tree !== "" ? await this.fewPackedPaths() : undefined;
+      const check = async function* (pack: PackRef): AsyncGenerator<Finding> {
+        if ((yield* checkPack(scope, pack, paths)) === "replaced") isDue = scope.tree !== "";
+      };
+      for (const pack of packs.filter(({ name }) => !seen.has(name))) {
+        seen.add(pack.name);
+        yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, check(pack));
+      }
     }
   }
 
