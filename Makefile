@@ -209,7 +209,7 @@ bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by ha
 profile: build ## where a replica's processor time goes under durable overwrites; a flame graph in .tools/profile
 	@$(redis) && exec node dist/bench/profile/main.js
 
-bench-paired: build ## this replica beside a released one, AGAINST=0.2.0, or one without the direct gRPC path, AGAINST=plain
+bench-paired: build ## this replica beside a released one, AGAINST=0.3.0, or one without the direct gRPC path, AGAINST=plain
 	@$(redis) && exec node dist/bench/paired/main.js
 
 # etcd is built from the Go module proxy where there is Go, and left out where there is none.

@@ -45,11 +45,11 @@ function summary(pairs: readonly (readonly [Round, Round])[], figure: keyof Roun
 
 async function compare(cleanup: Cleanup): Promise<void> {
   const { AGAINST: against = "", WORKLOADS: workloads = "write,read,stat" } = process.env;
-  const isReleased = against === "0.1.0" || against === "0.2.0";
+  const isReleased = against === "0.1.0" || against === "0.2.0" || against === "0.3.0";
   const main = isReleased
     ? await releasedVersion(cleanup, against)
     : against === "plain" && "bench/paired/plain-replica.js";
-  if (!main) throw new Error("AGAINST must be plain, 0.1.0 or 0.2.0. A version needs the git history.");
+  if (!main) throw new Error("AGAINST must be plain, 0.1.0, 0.2.0 or 0.3.0. A version needs the git history.");
   const [own, other] = await Promise.all([start(cleanup), start(cleanup, main)]);
   console.log(`call, callers: this / ${against} = median ratio of the pairs (range)`);
   for (const workload of workloads.split(",") as Load["workload"][]) {

@@ -10,6 +10,7 @@ import type { Cleanup } from "../support/cleanup.js";
 export const COMMITS = {
   "0.1.0": "acdffccb71624204cb78c252dec7afe6e8ef3d6a",
   "0.2.0": "a3f2ff7a0b3eb484ba26b39f459695fb18013559",
+  "0.3.0": "e1e3aa183af696a3180c217f692fc40c65f2534c",
 };
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));
@@ -30,7 +31,8 @@ export async function releasedVersion(cleanup: Cleanup, version: keyof typeof CO
     return undefined;
   }
   await run("tar", ["-xf", archive, "-C", dir]);
-  await symlink(path.join(root, "node_modules"), path.join(dir, "node_modules"));
+  // From 0.3.0 on, the messages of the API are those of the client, to which later versions only add.
+  for (const name of ["node_modules", "clients", "proto"]) await symlink(path.join(root, name), path.join(dir, name));
   const compilerOptions = { rootDir: ".", outDir: "dist", composite: false, incremental: false, declaration: false };
   const include = ["services/**/*.ts"];
   const exclude = ["**/*.test.ts"];
