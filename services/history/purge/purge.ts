@@ -7,6 +7,7 @@ import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { unlessFull } from "../../volume/spending.js";
 import type { Lapse } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { hotAmong } from "../coordination/offer.js";
@@ -109,7 +110,10 @@ export class Purge {
     const { named, isDoubtful } = await run.steadily((now) => this.select(now, heads));
     const left = new Set(named.map(keyOf));
     const gone = selection.named.filter((each) => !left.has(keyOf(each)));
-    const leftovers = await leftoversOf(dependencies, await run.manifest(), generation, gone, suspects);
+    const look = async () => await leftoversOf(dependencies, await run.manifest(), generation, gone, suspects);
+    let leftovers = await look();
+    // Another replica may just have replaced a pack, and not removed it yet.
+    if (leftovers.length > 0) leftovers = await run.removeSources().catch(unlessFull).then(look);
     const goneKeys = new Set(gone.map(keyOf));
     const after = { ...selection, isDoubtful, named: [...gone, ...named.map(asLeft)] };
     const sharing = sharers.filter((id) => !goneKeys.has(keyOf(id)));
