@@ -12,6 +12,7 @@ import { isOnDuty } from "../scheduler/duty.js";
 import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
+import { isFull } from "../volume/spending.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import type { CopyOf } from "./compaction/rewrite.js";
@@ -185,6 +186,8 @@ export class History {
       return void (await this.settle(signal));
     } catch (error) {
       signal.throwIfAborted();
+      // On a full volume the prune makes room as it packs, and waits for the other replicas itself (retirement.ts).
+      if (isFull(error)) return undefined;
       warn("a prune goes on without the latest changes of other replicas", error);
       return error instanceof BarrierHeldError
         ? `The replica ${error.incarnation} has not handed over its latest changes.`
