@@ -47,16 +47,17 @@ async function timeAlone(site: Site, call: Placed): Promise<number> {
 async function measure(cleanup: Cleanup, replicaCount: number): Promise<Findings> {
   const site = await Site.start(cleanup, replicaCount);
   const aloneMs = Array.from({ length: replicaCount }, () => new Map<CallName, number>());
+  const stale = aloneMs.map(() => new Set<CallName>());
   const aloneMsOf = async (name: CallName, replica: number): Promise<number> => {
     const known = aloneMs[replica]!;
-    if (!known.has(name)) known.set(name, await timeAlone(site, { name, replica }));
+    if (stale[replica]!.delete(name) || !known.has(name)) known.set(name, await timeAlone(site, { name, replica }));
     return known.get(name)!;
   };
   const pairs: Pair[] = [];
   for (const [at, [first, second]] of pairsAt(replicaCount).entries()) {
     // These read all packs, and the store grows with each pair. So each row takes their times anew.
     if (first !== pairs.at(-1)?.calls[0].name)
-      for (const known of aloneMs) for (const name of READ_ALL_PACKS) known.delete(name);
+      for (const names of stale) for (const name of READ_ALL_PACKS) names.add(name);
     const [firstMs, secondMs] = [await aloneMsOf(first, 0), await aloneMsOf(second, replicaCount - 1)];
     // The shorter call begins so early that it would end before the longer one.
     const delayMs = (firstMs - secondMs) * ((at * GOLDEN_RATIO) % 1);
