@@ -114,4 +114,14 @@ test("a capture is a whole state", async (t) => {
     await client.write("p/cache/x", Buffer.from("again"));
     assert.equal(Buffer.from((await client.readRevision("p/cache/x", 1)).bytes).toString(), "hot");
   });
+
+  await t.test("a purge leaves a file to the snapshot that excludes only directories of its name", async () => {
+    outside("mkdir -p g/d/cache; echo file >g/cache; echo below >g/d/cache/x");
+    await client.captures.run("g");
+    await client.snapshots.create("g", "lines", { exclude: ["gitignore://cache/"] });
+    const file = await client.purge("g/cache", { keepLive: true });
+    assert.deepEqual([file.complete, file.pathsForgotten, file.remaining[0]?.snapshots], [false, 0n, ["lines"]]);
+    const directory = await client.purge("g/d/cache", { recursive: true, keepLive: true });
+    assert.deepEqual([directory.complete, await collect(client.revisions("g/d/cache/x"))], [true, []]);
+  });
 });

@@ -19,7 +19,7 @@ import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { Removals } from "../retention/removals.js";
 import { copiesOf } from "./copies.js";
-import { markUncaptured, needsBelow } from "./live-paths.js";
+import { asUncaptured, needsBelow } from "./live-paths.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
 
@@ -107,11 +107,11 @@ export class Purge {
     await run.erasing.remove(async (manifest) =>
       goingOf(await this.select(manifest, parts)).filter(({ isLast }) => !isLast),
     );
-    if (whole.size > 0) await markUncaptured(dependencies, top);
-    const needs = keepsLive ? await needsBelow(await run.manifest(), top) : undefined;
-    await run.erasing.forget(selection.deleted, lapseAt(selection.deleted), needs);
-    // A capture may have ended in between.
-    if (whole.size > 0) await markUncaptured(dependencies, top);
+    const forget = async (): Promise<void> => {
+      const needs = keepsLive ? await needsBelow(await run.manifest(), top) : undefined;
+      await run.erasing.forget(selection.deleted, lapseAt(selection.deleted), needs);
+    };
+    await (whole.size > 0 ? asUncaptured(dependencies, top, forget) : forget());
     await run.withRetries(() => run.tendTables(true));
     const { generation } = await run.manifest();
     const suspects = await suspectsOf(dependencies, goingOf(selection));

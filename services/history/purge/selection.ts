@@ -110,7 +110,7 @@ export async function select(
           const content = contentAt(change, revision);
           const isHead = revision === head.revision;
           // A directory, or a deletion that a pin or a snapshot needs, holds nothing.
-          if ((only > 0 && revision !== only) || (isHead && !content && !isGoing)) continue;
+          if ((only > 0 && revision !== only) || ((isHead || keepsLive) && !content && !isGoing)) continue;
           const one = { ...tenure, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
           // The change that found one from outside has ended that.
           const held =

@@ -1,6 +1,7 @@
 /** Adds to what the manifest knows of complete captures, and keeps that small (docs/internals/captured-states.md). */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
 import { isWithin } from "../../model/path.js";
+import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { Uncaptured } from "./uncaptured.js";
 
@@ -93,6 +94,21 @@ export async function withUncaptured(trees: readonly CapturedTree[], path: strin
   }
   const newest = marked.pop();
   return newest ? bounded(marked, newest) : [];
+}
+
+/** The snapshot with those of `paths` that touch it as left out. */
+export async function lackingAlso<T extends Pick<Snapshot, "path" | "exclude"> & Lacking>(
+  snapshot: T,
+  paths: readonly string[],
+): Promise<T> {
+  const globs = globsOf(snapshot);
+  const more: string[] = [];
+  for (const each of paths) {
+    const path = isWithin(snapshot.path, each) ? snapshot.path : each;
+    if (isCaptured(snapshot, path) && (await globs.selects(path))) more.push(path);
+  }
+  if (more.length === 0) return snapshot;
+  return { ...snapshot, uncaptured: joined(snapshot.uncaptured, more), leftOut: Math.max(1, snapshot.leftOut) };
 }
 
 /** The newest state of `path` or of a tree above it. */

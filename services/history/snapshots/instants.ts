@@ -18,7 +18,7 @@ export interface InstantSteps {
   /** Packs what is resolved. */
   compact(): Promise<void>;
   /** Makes the swap that ends the instant, from a manifest that has exactly the changes before it. */
-  use(manifest: Manifest, id: number): Manifest;
+  use(manifest: Manifest, id: number): Manifest | Promise<Manifest>;
   readonly signal?: AbortSignal | undefined;
 }
 

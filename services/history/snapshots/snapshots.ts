@@ -7,6 +7,7 @@ import type { Barrier } from "../coordination/barrier.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { withoutExpired } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { lackingAlso, newestState } from "./captured-states.js";
 import { type InstantSteps, Instants } from "./instants.js";
 
 const COUNT = new Shares("snapshots", {});
@@ -90,12 +91,15 @@ export class Snapshots {
     // Expiry goes by the earlier of these clocks. So one that is behind must not date the snapshot.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;
-    const use = (now: Manifest, id: number): Manifest => {
+    const use = async (now: Manifest, id: number): Promise<Manifest> => {
       const instant = { id, generation: now.generation, timeMs: Math.max(Date.now(), volumeMs) };
       const names = allows(now, "exactTrees") ? { hasAllNames: true as const } : undefined;
       const next = added(withoutExpired(now, time.nowMs), { ...instant, ...names });
-      made = next.snapshots?.find((each) => each.name === name);
-      return next;
+      const found = next.snapshots?.find((each) => each.name === name);
+      // A purge may have forgotten live files since the capture.
+      const state = found?.id === id && newestState(now.captures ?? [], found.path);
+      made = state ? await lackingAlso(found, state.uncaptured) : found;
+      return withSnapshots(next, (all) => all.map((each) => (each === found ? (made as Snapshot) : each)));
     };
     await this.instants.take({ compact: () => this.upkeep.compact(signal), use, signal });
     return made as Snapshot;

@@ -1,11 +1,12 @@
 /** Snapshots beside retention, forgetting, purges and verification. */
 import assert from "node:assert/strict";
-import { rm } from "node:fs/promises";
+import { mkdir, rm, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { rewrite } from "../../../services/history/compaction/rewrite.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
 import { Verification } from "../../../services/integrity/verify/verification.js";
+import type { FilePath } from "../../../services/model/path.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { Dice } from "../../locks/leases/dice.js";
@@ -333,4 +334,16 @@ test("H17: a snapshot whose date is wrong has the same revisions", async (t) => 
     await core.history.manifests.update((now) => ({ ...now, snapshots: misdated }));
     assert.deepEqual(await Promise.all(misdated.map((each) => core.revisions.numberIn(each, at("a")))), upTo(10));
   }
+});
+
+test("a snapshot does not take a file for absent that a purge has forgotten since its capture", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core(FAST);
+  await mkdir(`${world.root}/t`);
+  for (const name of ["kept", "mistake"]) await writeFile(`${world.root}/t/${name}`, name);
+  await core.captures.capture({ tree: "t" as FilePath });
+  await purge(core, "t/mistake", { keepsLive: true });
+  const { uncaptured, leftOut } = await snap(core, "after", { path: "t" as FilePath });
+  assert.deepEqual([uncaptured, leftOut], [["t/mistake"], 1]);
+  assert.deepEqual((await snap(core, "without", { path: "t" as FilePath, exclude: ["mistake"] })).uncaptured, []);
 });
