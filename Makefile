@@ -176,9 +176,16 @@ demo: build ## show the story on a real tree
 
 # SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
 # words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
-bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 20 minutes
+bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 25 minutes
 	@$(redis) && node dist/bench/main.js
+	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && node dist/bench/trees/main.js)
 	@node dist/scripts/docs/main.js
+
+# Needs restic and rsync. ROWS=restore,to,get,export,sync,mv,cp,deploy,capture,large chooses some, which only RECORD=1 records.
+# FILES (8000) and ROUNDS (3) say how much. ON=glusterfs measures capture and restore there, and needs root.
+.PHONY: bench-trees
+bench-trees: build ## commands on whole trees beside restic and rsync; adds to bench/RESULTS.md, takes four minutes
+	@$(redis) && exec node dist/bench/trees/main.js
 
 .PHONY: bench-headline
 bench-headline: ## measure and record the overwrites that the README shows, in four minutes
@@ -209,6 +216,7 @@ bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by ha
 profile: build ## where a replica's processor time goes under durable overwrites; a flame graph in .tools/profile
 	@$(redis) && exec node dist/bench/profile/main.js
 
+# WORKLOADS=restore gives the latency of other writers during a restore.
 bench-paired: build ## this replica beside a released one, AGAINST=0.3.0, or one without the direct gRPC path, AGAINST=plain
 	@$(redis) && exec node dist/bench/paired/main.js
 

@@ -23,7 +23,6 @@ import { putAndGet } from "./figures/put.js";
 import { replay } from "./figures/replay.js";
 import { revisions } from "./figures/revisions.js";
 import { scale } from "./figures/scale.js";
-import { trees } from "./figures/trees.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
 import { LeftOutError } from "./peers.js";
@@ -42,7 +41,7 @@ const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_
 /** The beginnings of the names that run only when they are asked for, so that the rest ends within twenty minutes. */
 const ON_REQUEST = [
   ...["Cost of whole files", "Ten files", "Stat", "Growth", "revisions", "packed history", "scale", "cold paths"],
-  ...["compaction", "forgetting", "versions", "replay", "trees", "large transaction", "capture", "mirror"],
+  ...["compaction", "forgetting", "versions", "replay", "large transaction", "capture", "mirror"],
 ];
 
 /** What the results say below a table: the build of a contender, or why it could not be compared. */
@@ -105,7 +104,6 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   forgetting,
   versions,
   replay,
-  trees,
   "large transaction": largeTransaction,
   capture,
   mirror,

@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Contender, Place } from "../contender.js";
-import { fill } from "./copy.js";
+import { run } from "./job.js";
 
 /** Writes zeros with `dd conv=fsync`, which shows the speed of the disk. */
 export async function dd({ directory }: Place): Promise<Contender> {
@@ -9,7 +9,8 @@ export async function dd({ directory }: Place): Promise<Contender> {
     upload: async (file, sizeBytes) => {
       const name = path.join(directory, file);
       await mkdir(path.dirname(name), { recursive: true });
-      await fill(name, sizeBytes);
+      const size = [`count=${sizeBytes}`, "iflag=count_bytes,fullblock"];
+      await run({ command: ["dd", "if=/dev/zero", `of=${name}`, "bs=1M", ...size, "conv=fsync"] });
     },
     prepare: async () => undefined,
   };

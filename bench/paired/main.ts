@@ -1,6 +1,7 @@
 /**
  * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released version.
- * Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls.
+ * Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls. The workload
+ * `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored.
  */
 import { SafefileClient } from "@safefile/client";
 import { releasedVersion } from "../../test/redis/first-version.js";
@@ -11,6 +12,10 @@ import { tempVolume } from "../../test/support/volume.js";
 import { unary } from "../contenders/safefile.js";
 import { type Load, median, Worker } from "../load.js";
 import { processorUs } from "../processor-time.js";
+import { digits } from "../report.js";
+import { FILES_USUAL, RealTree } from "../trees/real-tree.js";
+import { Served } from "../trees/served.js";
+import { restoreBesideWriters } from "./restoring.js";
 
 const ROUNDS = Number(process.env.ROUNDS ?? 7);
 const ROUND_MS = 1_000;
@@ -23,24 +28,67 @@ interface Round {
   readonly callUs: number;
 }
 
-async function start(cleanup: Cleanup, main?: string): Promise<(load: Load) => Promise<Round>> {
+interface Side {
+  readonly served: Served;
+  readonly client: SafefileClient;
+  run(load: Load): Promise<Round>;
+}
+
+async function start(cleanup: Cleanup, main?: string): Promise<Side> {
   const [volume, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
   const { address, pid } = await startReplica({ cleanup, volume, redis: [redis.url], ...(main && { main }) });
   const client = new SafefileClient({ address });
   cleanup.defer(() => client.close());
   const worker = new Worker(unary([client]));
-  return async (load) => {
+  const run = async (load: Load): Promise<Round> => {
     const [startUs, startMs] = [processorUs(pid), performance.now()];
     const { perSecond } = await worker.run(load);
     return { perSecond, callUs: (processorUs(pid) - startUs) / ((perSecond * (performance.now() - startMs)) / 1000) };
   };
+  return { served: new Served(volume, { address, pid }), client, run };
 }
 
-function summary(pairs: readonly (readonly [Round, Round])[], figure: keyof Round): string {
-  const [own, other] = [0, 1].map((side) => Math.round(median(pairs.map((pair) => pair[side]?.[figure] ?? 0))));
+type Pair<Each> = readonly [own: Each, other: Each];
+
+async function pairsOf<Found>(
+  [own, other]: Pair<Side>,
+  measure: (side: Side) => Promise<Found>,
+): Promise<Pair<Found>[]> {
+  const pairs: Pair<Found>[] = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    // Each goes first in every other round, so that a drift of the machine favours neither.
+    const early = round % 2 === 0 ? undefined : await measure(other);
+    pairs.push([await measure(own), early ?? (await measure(other))]);
+  }
+  return pairs;
+}
+
+function summary<Name extends string>(pairs: readonly Pair<Record<Name, number>>[], figure: Name): string {
+  const [own, other] = [0, 1].map((side) => digits(median(pairs.map((pair) => pair[side]?.[figure] ?? 0))));
   const ratios = pairs.map(([left, right]) => left[figure] / right[figure]);
   const [middle, least, most] = [median(ratios), Math.min(...ratios), Math.max(...ratios)].map((x) => x.toFixed(2));
   return `${own} / ${other} = ${middle} (${least} to ${most})`;
+}
+
+async function compareCalls(sides: Pair<Side>, workload: Load["workload"]): Promise<void> {
+  await Promise.all(sides.map(({ run }) => run({ ...FILES, workload, concurrency: 16, ms: WARM_UP_MS })));
+  for (const concurrency of [1, 16]) {
+    const pairs = await pairsOf(sides, ({ run }) => run({ ...FILES, workload, concurrency, ms: ROUND_MS }));
+    console.log(
+      `${workload}, ${concurrency}: µs ${summary(pairs, "callUs")}; per second ${summary(pairs, "perSecond")}`,
+    );
+  }
+}
+
+async function compareRestores(cleanup: Cleanup, sides: Pair<Side>): Promise<void> {
+  const source = await tempVolume(cleanup);
+  new RealTree().write(source, Number(process.env.FILES || FILES_USUAL));
+  await Promise.all(sides.map(({ served }) => served.run("sync", source, "tree")));
+  await Promise.all(sides.map(({ run }) => run({ ...FILES, workload: "write", concurrency: 16, ms: WARM_UP_MS })));
+  const pairs = await pairsOf(sides, ({ served, client }) => restoreBesideWriters(served, client, source));
+  for (const figure of ["p50Ms", "p99Ms", "slowestMs"] as const)
+    console.log(`writes during a restore, ${figure.slice(0, -2)}: ms ${summary(pairs, figure)}`);
+  console.log(`that restore: ms ${summary(pairs, "restoreMs")}`);
 }
 
 async function compare(cleanup: Cleanup): Promise<void> {
@@ -50,23 +98,12 @@ async function compare(cleanup: Cleanup): Promise<void> {
     ? await releasedVersion(cleanup, against)
     : against === "plain" && "bench/paired/plain-replica.js";
   if (!main) throw new Error("AGAINST must be plain, 0.1.0, 0.2.0 or 0.3.0. A version needs the git history.");
-  const [own, other] = await Promise.all([start(cleanup), start(cleanup, main)]);
+  const sides = await Promise.all([start(cleanup), start(cleanup, main)]);
   console.log(`call, callers: this / ${against} = median ratio of the pairs (range)`);
-  for (const workload of workloads.split(",") as Load["workload"][]) {
-    await Promise.all([own, other].map((run) => run({ ...FILES, workload, concurrency: 16, ms: WARM_UP_MS })));
-    for (const concurrency of [1, 16]) {
-      const load = { ...FILES, workload, concurrency, ms: ROUND_MS };
-      const pairs: [Round, Round][] = [];
-      for (let round = 0; round < ROUNDS; round++) {
-        // Each goes first in every other round, so that a drift of the machine favours neither.
-        const early = round % 2 === 0 ? undefined : await other(load);
-        pairs.push([await own(load), early ?? (await other(load))]);
-      }
-      console.log(
-        `${workload}, ${concurrency}: µs ${summary(pairs, "callUs")}; per second ${summary(pairs, "perSecond")}`,
-      );
-    }
-  }
+  for (const workload of workloads.split(","))
+    await (workload === "restore"
+      ? compareRestores(cleanup, sides)
+      : compareCalls(sides, workload as Load["workload"]));
 }
 
 const cleanup = new Cleanup();
