@@ -47,11 +47,11 @@ dist/bundle/licenses.txt: $(bundled)
 clients/cli/bundle/licenses.txt: $(bundled) clients/cli/package.json $(shell find clients/cli/src)
 	@node dist/scripts/bundle/main.js command
 
-console-pictures: build ## make the pictures of docs/console.md, by the console's tests in Chromium
+console-pictures: build ## make the pictures in docs/console, by the console's tests in Chromium
 	@$(redis) && made=$$(mktemp -d) && trap 'rm -r "$$made"' EXIT && chmod 1777 "$$made" && \
 		SAFEFILE_TEST_PICTURES=$$made node scripts/test.mjs test/console/browser && cp "$$made"/* docs/console
 
-# ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/install.md.
+# ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/internals/releases.md.
 packages: setup ## build all packages into dist/packages, with checksums and a bill of materials
 	@scripts/compile.sh packages
 	@$(MAKE) -s $(bundles)
@@ -209,7 +209,7 @@ bench-pairs: build ## every pair of long calls, at one replica and at two; fails
 bench-quick: build ## `make bench` in two minutes, printed only
 	@$(redis) && exec node dist/bench/main.js quick
 
-# Needs root and the programs of both; see docs/network-volumes.md.
+# Needs root and the programs of both; see docs/internals/network-volumes.md.
 bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by hand, in ROUNDS (5) rounds
 	@$(redis) && exec node dist/bench/network/main.js
 

@@ -1,4 +1,4 @@
-# Three replicas on one volume, with three Redis servers. Run `../make-secrets.sh secrets` first: see docs/containers.md.
+# Three replicas on one volume, with three Redis servers. Run `../make-secrets.sh secrets` first: see docs/production.md.
 name: safefile
 
 x-container: &container

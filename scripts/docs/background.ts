@@ -1,4 +1,5 @@
 /** Makes docs/internals/background.md from the tables of the scheduler and of the memory. */
+import { SCARCE_PLACES, type ScarcePlace } from "../../services/access/scarce-places.js";
 import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
 import { type Row, TASKS, WAITS } from "../../services/scheduler/table.js";
 import type { Page } from "./page.js";
@@ -42,7 +43,7 @@ Two replicas that both think so do no harm.`;
 const MEMORY = `## Memory
 
 \`memoryBytesMax\` bounds the resident size: 512 MiB by default, and at most nine tenths of a cgroup's limit. A tenth of it is left for garbage. The process takes its own part, and the rest
-is *room*: 261 MiB by default, and at least a quarter of the budget. Calls may draw seven eighths of the room, as a [scarce place](../caller-limits.md). Background work draws without asking.
+is *room*: 261 MiB by default, and at least a quarter of the budget. Calls may draw seven eighths of the room, as a [scarce place](#shares-of-scarce-places). Background work draws without asking.
 Caches get half of what both leave, and at least a sixteenth of the room.
 
 While the setting is unset, a call on a very large tree takes what exceeds half of the memory for calls from the *headroom*. That lies between the budget and the least of the cgroup's limit,
@@ -52,7 +53,17 @@ The figures are estimates, so the *governor* also measures the process. It lets 
 freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
 
 Not drawn, and so bounded only by their own limits and the governor, are: what each watch has sent last, bytes in the flow-control windows of calls that wait, the directory that a listing or a walk
-is sorting, the batches of tree jobs before their transactions, verification, and shipping. The [parsers of content rules](../content-rules.md) are other processes, with limits of their own.`;
+is sorting, the batches of tree jobs before their transactions, verification, and shipping. The [parsers of content rules](../security.md#content-rules) are other processes, with limits of their own.`;
+
+const SHARES = `## Shares of scarce places
+
+A replica has only so much of the things below (\`services/access/scarce-places.ts\`). A call takes one only after its caller's rights were checked, and an identity's share is half of the limit.
+It never gets more of a *strict* place. Of a *lent* one it may use all that is free; at the limit, a reserve of an eighth serves only those who stay within their share.
+Callers without a name have no strict share, and two identities together can fill a place. \`callsMax\` is the sum of \`operationsMax\`, \`readsMax\` and \`watchersMax\`.
+
+[Limits on rates](../security.md#limit-each-caller) come before that. A caller may use one second's worth at once, and callers take turns with their bursts. Renewals and releases of locks are counted
+apart, so that a busy caller keeps its locks. Refused credentials count against the rate of their address, so a flood of forged tokens costs few checks of signatures.
+A request may have 200,000 fields, and the maps and lists of texts of one message 20,000 entries.`;
 
 const tableOf = (head: readonly string[], rows: readonly (readonly string[])[]): string =>
   [head, head.map(() => "---"), ...rows].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
@@ -74,6 +85,12 @@ function cacheRow({ what, unit, unitBytes, limit, idleMs }: CacheKind): string[]
   const most = typeof limit === "string" ? `\`${limit}\`${each}` : sizeOf(limit * unitBytes);
   return [what, most, Number.isFinite(idleMs) ? timeOf(idleMs) : "never"];
 }
+
+const placeRow = ({ what, limit, share, isOnVolume }: ScarcePlace): string[] => [
+  what,
+  `${typeof limit === "string" ? `\`${limit}\`` : limit.toLocaleString("en-US")}${isOnVolume ? " on the volume" : ""}`,
+  share,
+];
 
 function doingOf({ does, isSingle, isDuty, calls }: Row): string {
   const notes = [isDuty && "on duty", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
@@ -109,6 +126,8 @@ export function backgroundPage(): Page {
     tableOf(["call or job", "draws", "at the limit it"], Object.values(CALLS).map(workRow)),
     tableOf(["background work", "draws", "at the limit it"], Object.values(BACKGROUND).map(workRow)),
     tableOf(["cache", "its own limit", "an unused entry goes after"], Object.values(CACHES).map(cacheRow)),
+    SHARES,
+    tableOf(["what is counted", "limit", "share"], Object.values(SCARCE_PLACES).map(placeRow)),
   ];
   return { path: "docs/internals/background.md", text: parts.join("\n\n") };
 }

@@ -76,19 +76,60 @@ function headlineOf(section: string): string {
   ].join("\n");
 }
 
+const rowsOf = (section: string): string[][] =>
+  section
+    .split("\n")
+    .filter((line) => line.startsWith("|"))
+    .map((line) => line.split("|").slice(1, -1));
+
+/** The table of whole trees without its goals, and without the columns behind them, which serve a profile. */
+function treesOf(section: string): string {
+  const { version, cores } = originOf(section);
+  const rows = rowsOf(section);
+  const goal = rows[0]!.findIndex((title) => title.trim() === "goal");
+  const lines = rows.map((cells) => `|${cells.slice(0, goal < 0 ? undefined : goal).join("|")}|`);
+  const files = /[\d,]+(?= (?:real )?files)/.exec(section)?.[0];
+  const origin = `Measured with version ${version} on ${cores} cores${files ? `, on a tree of ${files} real files` : ""}:`;
+  return [origin, "", ...lines].join("\n").replace(/, goal [\d.]+/g, "");
+}
+
+/** What the manual calls it, the section, and the start of a row with "restic's time / Safefile's time". */
+const BESIDE_RESTIC = [
+  ["first capture", "Capture", "first restic backup"],
+  ["capture with 1 % changed", "Capture", "with 1 % changed"],
+  ["rebuild from a mirror in a directory", "Mirror", "restic restore / rebuild"],
+] as const;
+
+function capturesOf(results: string): string {
+  const rows = BESIDE_RESTIC.map(([what, title, start]) => {
+    const section = sectionIn(results, title);
+    const found = (begin: string, pattern: RegExp): RegExpExecArray => {
+      const match = pattern.exec(rowsOf(section).find(([name]) => name!.trim().startsWith(begin))?.[1] ?? "");
+      if (!match) throw new Error(`"${title}" in RESULTS.md has no row "${begin}" with ${pattern}`);
+      return match;
+    };
+    const [, restic, own] = found(start, /([\d.]+) \/ ([\d.]+) s/);
+    const [, files, size] = found("real files", /([\d,]+), ([\d,]+ MB)/);
+    return `| ${what} | ${files} files, ${size} | ${own} s | ${restic} s | ${originOf(section).version} |`;
+  });
+  return ["| work | tree | Safefile | restic | version |", "|---|---|---|---|---|", ...rows].join("\n");
+}
+
 /** The whole texts of the README, its chart and the performance page. `read` gives a file of the repository. */
 export function figurePages(read: (file: string) => string): Page[] {
   const results = read("bench/RESULTS.md");
   const overwrites = sectionIn(results, OVERWRITE.title);
-  const filled = (file: string, figures: string): Page => {
-    const text = read(file);
-    const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
-    if (begin < 0 || end < begin) throw new Error(`${file} must have the lines ${BEGIN} and ${END}`);
-    return { path: file, text: `${text.slice(0, begin)}${BEGIN}\n\n${figures}\n\n${text.slice(end)}` };
+  const filled = (file: string, ...figures: string[]): Page => {
+    const [before, ...places] = read(file).split(BEGIN);
+    if (places.length !== figures.length || !places.every((place) => place.includes(END)))
+      throw new Error(`${file} must have the lines ${BEGIN} and ${END}, ${figures.length} of each`);
+    const parts = places.map((place, at) => `\n\n${figures[at]}\n\n${place.slice(place.indexOf(END))}`);
+    return { path: file, text: [before, ...parts].join(BEGIN) };
   };
+  const trees = `${treesOf(sectionIn(results, "Trees"))}\n\n${capturesOf(results)}`;
   return [
     filled("README.md", headlineOf(overwrites)),
-    filled("docs/performance.md", summaryOf(results)),
+    filled("docs/performance.md", summaryOf(results), trees),
     { path: "bench/overview.svg", text: overviewOf(OVERWRITE, overwrites) },
   ];
 }

@@ -24,7 +24,7 @@ export interface ScarcePlace {
 
 const DELETE_SNAPSHOTS = "delete snapshots that you no longer need, or ask an administrator to";
 
-/** All scarce places. `Shares` hands them out, and docs/caller-limits.md lists them for users. */
+/** All scarce places. `Shares` hands them out, and `make docs` lists them in docs/internals/background.md. */
 export const SCARCE_PLACES = {
   // Every call but those of the next row.
   calls: { what: "calls under way", limit: "callsMax", setting: "operationsMax", share: "strict" },

@@ -26,7 +26,7 @@ export const accessSettings = {
     "A YAML file with issuers of tokens, hashed tokens, and groups: [its fields](security.md#the-identity-file).",
   ),
   policyFile: file(
-    "A file of [policies](policies.md) that say who may do what. Without it, every caller may do everything.",
+    "A file of [policies](security.md#policies) that say who may do what. Without it, every caller may do everything.",
   ),
   front: z
     .enum(["none", "trusted", "xfcc"])
@@ -41,7 +41,7 @@ export const accessSettings = {
     .refine((value) => !value.startsWith("unix:"), "must be host:port, since browsers cannot open a Unix socket")
     .optional()
     .describe(
-      "Where the replica serves the [web console](console.md), as `host:port`. Without it there is no console. TLS, callers and policies are those of `listen`, and so are the rules for an address that other hosts can reach.",
+      "Where the replica serves the [web console](monitoring.md#the-web-console), as `host:port`. Without it there is no console. TLS, callers and policies are those of `listen`, and so are the rules for an address that other hosts can reach.",
     ),
   consoleHosts: list
     .pipe(z.array(z.string().regex(/^[\w-]+(\.[\w-]+)*$/, "must be host names, without scheme, port or wildcard")))
@@ -60,7 +60,7 @@ export const accessSettings = {
     .enum(["auto", "on", "off"])
     .default("auto")
     .describe(
-      "Whether the replica records calls in the [audit trail](audit.md). `auto` records when it has a `policyFile` or knows callers by name.",
+      "Whether the replica records calls in the [audit trail](security.md#the-audit-trail). `auto` records when it has a `policyFile` or knows callers by name.",
     ),
   auditReads: flag("Whether the trail also has reads that were allowed. With `audit: auto`, this turns the trail on."),
   auditKeepMs: number(90 * DAY_MS, 1_000, Number.MAX_SAFE_INTEGER, "How long entries of the trail are kept."),
@@ -81,7 +81,7 @@ export const accessSettings = {
     0,
     0,
     1_000_000,
-    "Calls a second of [one caller](caller-limits.md) at one replica. 0 is no limit.",
+    "Calls a second of [one caller](security.md#limit-each-caller) at one replica. 0 is no limit.",
   ),
   callerBytesPerSecondMax: number(
     0,

@@ -3,7 +3,7 @@ import { file, MiB, number } from "./fields.js";
 
 export const contentSettings = {
   contentRulesFile: file(
-    "A YAML file of [content rules](content-rules.md): the sizes, types, formats and schemas that files must have. It and its schemas are read again within 10 s of a change.",
+    "A YAML file of [content rules](security.md#content-rules): the sizes, types, formats and schemas that files must have. It and its schemas are read again within 10 s of a change.",
   ),
   parseBytesMax: number(
     8 * MiB,

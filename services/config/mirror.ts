@@ -6,7 +6,7 @@ import { parseMirrorUrl } from "./mirror-url.js";
 export const mirrorSettings = {
   // Checked when the mirror is opened: a problem found here would be printed with the value, which may hold a secret.
   mirrorUrl: text(
-    "Where the replicas keep a [second copy of the history](mirror.md): `file:///DIRECTORY`, or `s3://BUCKET/PREFIX` with the optional parameters `endpoint`, `region` and `path-style`. It gives the volume format 3 at once.",
+    "Where the replicas keep a [second copy of the history](backup-and-upgrade.md#set-up-a-mirror): `file:///DIRECTORY`, or `s3://BUCKET/PREFIX` with the optional parameters `endpoint`, `region` and `path-style`.",
   ),
   mirrorMs: number(
     60_000,

@@ -12,7 +12,7 @@ export const monitoringSettings = {
     )
     .optional()
     .describe(
-      "Where the replica serves [metrics](monitoring.md#metrics) for Prometheus, as `host:port`. They have no TLS and no authentication. Each replica of a host needs a port of its own.",
+      "Where the replica serves [metrics](monitoring.md#metrics-and-alerts) for Prometheus, as `host:port`. They have no TLS and no authentication. Each replica of a host needs a port of its own.",
     ),
   incidentsMax: number(
     1_000,
@@ -30,11 +30,11 @@ export const monitoringSettings = {
     5_000,
     100,
     60_000,
-    "Interval at which a replica writes its figures for [the report](monitoring.md#the-report) to the volume. A replica that is killed loses those of one interval.",
+    "Interval at which a replica writes its figures for [the report](monitoring.md) to the volume. A replica that is killed loses those of one interval.",
   ),
   // Checked when the webhook is opened: a problem found here would be printed with the value, which may hold a token.
   webhookUrl: text(
-    "An http or https URL that receives incidents as a [webhook](monitoring.md#webhook). Needs `webhookSecretFile`.",
+    "An http or https URL that receives incidents as a [webhook](monitoring.md#the-webhook). Needs `webhookSecretFile`.",
   ),
   webhookSecretFile: file(
     "A file with the secret that signs the webhook's requests: `whsec_`, then 24 to 64 random bytes in base64. Each further line adds a signature. It is read again within 10 s of a change.",

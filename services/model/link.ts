@@ -1,4 +1,4 @@
-/** Symbolic links as revisions. docs/links.md says what users see. */
+/** Symbolic links as revisions. docs/change.md says what users see. */
 import { hash } from "node:crypto";
 import { NO_ACL } from "./acl.js";
 import { type Content, sameBytes } from "./content.js";

@@ -1,5 +1,5 @@
 /**
- * The one spelling that each name of Linux has in a path (I13, docs/names.md). A name in UTF-8 and NFC, of characters
+ * The one spelling that each name of Linux has in a path (I13, docs/change.md). A name in UTF-8 and NFC, of characters
  * that one can see, is its own spelling. In any other name, the bytes that make it so stand in hexadecimal between two
  * U+FFFD: `caf�E9�.txt`. No version before has accepted that character, so no path has changed its meaning.
  *

@@ -5,10 +5,10 @@ import type { Connect } from "./connecting.js";
 
 /** The oldest version that has all commands. */
 const VERSION_MIN = [6, 2] as const;
-/** The rights that docs/redis.md tells operators to grant. */
+/** The rights that docs/production.md tells operators to grant. */
 const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
-const ANOTHER = "Allow that on the server, or use another one: docs/redis.md says which servers work.";
+const ANOTHER = "Allow that on the server, or use another one: docs/production.md says which servers work.";
 
 /** Failures that do not pass by themselves. */
 const NEEDS_OPERATOR =

@@ -167,10 +167,8 @@ test("identities take turns at the parsers", async () => {
   assert.equal(served.join(""), "aabcaba");
 });
 
-test("only the check of rights makes permits, and the manual lists every place", () => {
+test("only the check of rights makes permits", () => {
   const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
   const makers = globSync("services/**/*.ts", { cwd: ROOT }).filter((file) => /\bas Permit\b/.test(read(file)));
   assert.deepEqual(makers.sort(), ["services/access/shares.ts", "services/api/grpc/rights.ts"]);
-  const manual = read("docs/caller-limits.md");
-  for (const [, { what, share }] of PLACES) assert.match(manual, new RegExp(`\\| ${what} \\|.*\\| ${share} \\|`));
 });

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { test } from "node:test";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { Policies } from "../../services/access/policy-set.js";
+import { fileURLToPath } from "node:url";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
 
@@ -77,17 +76,4 @@ test("policy check names what a replica would refuse", async (t) => {
   assert.match(stderr, /line 1: attribute `size`/);
   assert.match(stderr, /line 1: Safefile::Path::"team\/" can never match: the path has an empty component/);
   assert.equal((await check(path.join(directory, "missing.cedar"))).code, 3);
-});
-
-test("the page on policies shows rules that are valid, and what the command prints", async () => {
-  const page = await readFile(new URL("policies.md", pathToFileURL(SAMPLE)), "utf8");
-  const blocks = (kind: string) =>
-    [...page.matchAll(new RegExp(`^\`\`\`${kind}\\n(.*?)^\`\`\``, "gms"))].map(([, text]) => text ?? "");
-  const rules = blocks("cedar");
-  assert.notEqual(rules.length, 0);
-  for (const text of rules) Policies.of(text, "main");
-  const [command = ""] = blocks("sh");
-  const [, ...args] = command.replace("docs/policies.cedar", SAMPLE).trim().split(" ");
-  const { stdout } = await safefile(args, { address });
-  assert.deepEqual([stdout], blocks("text"));
 });

@@ -54,7 +54,7 @@ test("the units and Redis of a set-up are as strict as the shipped unit and the 
   const own = /^(#|Description|RequiresMountsFor|Wants|After|User|ExecStart|RuntimeDirectory=)/;
   for (const line of ofRepository("deploy/systemd/safefile.service").split("\n"))
     assert.ok(own.test(line) || lines.includes(line), line);
-  assert.ok(read(`${dir}/redis.conf`).endsWith(/>PASSWORD( .*\n)/.exec(ofRepository("docs/redis.md"))![1]!));
+  assert.ok(read(`${dir}/redis.conf`).endsWith(/>PASSWORD( .*\n)/.exec(ofRepository("docs/production.md"))![1]!));
 });
 
 test("init replaces no set-up and no profile, and a refused one leaves nothing", async (t) => {

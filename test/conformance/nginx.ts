@@ -1,24 +1,24 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
+import { codeOf } from "../install/machine.js";
 import type { Authority } from "../support/authority.js";
 import { type Cleanup, endWithParent } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { freePort } from "../support/redis.js";
 
-const MANUAL = readFileSync(new URL("../../../docs/proxies.md", import.meta.url), "utf8");
-const blockOf = (language: string): string => MANUAL.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
+const PAGE = "docs/production.md";
 const POLL_MS = 20;
 
 const NGINX = ["nginx", "/usr/sbin/nginx"].find((program) => spawnSync(program, ["-v"]).status === 0);
 export const whyNoNginx = NGINX === undefined && "nginx is not installed";
 
 /** The settings that the manual gives to replicas behind nginx. */
-export const REPLICA_SETTINGS: object = parse(blockOf("yaml"));
-export const MANUAL_SETTINGS = blockOf("nginx");
+export const REPLICA_SETTINGS: object = parse(codeOf(PAGE, "front: trusted"));
+export const MANUAL_SETTINGS = codeOf(PAGE, "upstream safefile");
 /** The same server without its limits and timeouts, as people first set it up. */
 export const DEFAULT_SETTINGS = MANUAL_SETTINGS.replace(/^ *(client_|send_|grpc_(?!pass)|http2_|keepalive_).*\n/gm, "");
 

@@ -174,7 +174,7 @@ async function together(cleanup: Cleanup, images: Images, specs: readonly Contai
 async function underSystemd(cleanup: Cleanup, images: Images, packages: string): Promise<void> {
   const root = await bootDebian(cleanup, images, packages);
   const shown = (property: string) => root(`systemctl show --value -p ${property} safefile`);
-  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/deployment.md", "useradd")}`);
+  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/production.md", "useradd")}`);
   assert.equal(await root("systemd-analyze verify /etc/systemd/system/safefile*.service 2>&1"), "");
   await root("printf one | safefile put - a");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");
@@ -188,7 +188,7 @@ async function underSystemd(cleanup: Cleanup, images: Images, packages: string):
   // This reader succeeds only if the recovery has ended before it starts.
   const reader = "[Service]\nType=oneshot\nExecStart=systemctl is-active safefile-recover";
   await root(`echo '${reader}' >/etc/systemd/system/my-program.service`);
-  await root(codeOf("docs/power-cut.md", "after-recovery.conf"));
+  await root(codeOf("docs/production.md", "after-recovery.conf"));
   await root("systemctl start my-program; systemctl stop safefile-recover; mv /srv/data /srv/gone");
   await assert.rejects(root("systemctl start my-program"), /dependency job/);
   await root("systemctl start safefile");

@@ -24,7 +24,7 @@ test("a new user installs", SLOW, async (t) => {
   };
 
   // The clients below use this server.
-  const host = await install(t, shared, "server, from package", codeOf("docs/install.md", "safefile-server-"));
+  const host = await install(t, shared, "server, from package", codeOf("docs/getting-started.md", "safefile-server-"));
   const address = await serve(shared, host);
   await t.test("the server from its package", SLOW, () => quickStart(host, address));
 
@@ -50,7 +50,7 @@ test("a new user installs", SLOW, async (t) => {
 
   await t.test("the server from git", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
-    const user = await install(t, cleanup, "server, from git", codeOf("docs/install.md", "git+"));
+    const user = await install(t, cleanup, "server, from git", codeOf("docs/getting-started.md", "git+"));
     await quickStart(user, await serve(cleanup, user));
     const list =
       "cd global/lib/node_modules/@safefile/server; find . -name node_modules -prune -o -type f -print | sort";
@@ -65,7 +65,7 @@ test("a new user installs", SLOW, async (t) => {
 
   await t.test("the archive, whose commands say what they lack", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
-    const user = await install(t, cleanup, "server, from archive", codeOf("docs/install.md", "tar -xzf"));
+    const user = await install(t, cleanup, "server, from archive", codeOf("docs/getting-started.md", "tar -xzf"));
     await quickStart(user, await serve(cleanup, user));
     await shell("rm -r safefile/node_modules/node-linux-*; ln -s $(command -v getconf readlink) safefile/bin", user);
     await assert.rejects(shell('PATH="$PWD/safefile/bin" safefile-server data', user), /needs Node 24.*found none/);
@@ -88,7 +88,7 @@ test("a new user installs", SLOW, async (t) => {
       await save("main.mjs", CLIENT_README);
       assert.equal(await shell("node main.mjs", user), source === "package" ? "1\n" : "2\n");
       const before = await notesOf(host);
-      await save("try.mjs", "README.md");
+      await save("try.mjs", "docs/getting-started.md");
       await shell("node try.mjs", user);
       assert.equal(await notesOf(host), `${before}third\n`);
       await save("typed.mts", CLIENT_README);
@@ -115,7 +115,7 @@ async function quickStart(user: Place, address: string): Promise<void> {
   user.env.SAFEFILE_ADDRESS = address;
   await shell(codeOf("README.md", "safefile capture"), user);
   assert.equal(await shell("cat data/old.txt", user), "precious\n");
-  await shell(codeOf("README.md", "safefile put"), user);
+  await shell(codeOf("docs/getting-started.md", "safefile put"), user);
   assert.equal(await notesOf(user), "first\n");
   assert.equal(await shell("safefile cat team/notes.txt --revision 2", user), "second\n");
   await assert.rejects(shell("echo late | safefile put - team/notes.txt --if-revision 1", user), /exit 4$/);

@@ -1,15 +1,11 @@
 /** What a person does who follows docs/production.md, and what the pages that it leads to promise. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { codeOf, eventually, ROOT } from "./machine.js";
+import { codeOf, eventually } from "./machine.js";
 
 const PAGE = "docs/production.md";
 
-/** All commands in the code blocks of the page. */
-export const productionCommands = (): string[] =>
-  [...readFileSync(`${ROOT}/${PAGE}`, "utf8").matchAll(/^```\w*\n(.*?)\n```/gms)].flatMap(([, code]) =>
-    code!.split("\n"),
-  );
+/** The five commands that set up a host. */
+export const productionCommands = (): string[] => codeOf(PAGE, "safefile-server init").trimEnd().split("\n");
 
 /** `root` runs a script on a new machine, and returns its output without the last line end. */
 export async function followProduction(root: (script: string) => Promise<string>): Promise<void> {
@@ -31,8 +27,8 @@ export async function followProduction(root: (script: string) => Promise<string>
   await assert.rejects(admin(`safefile capture --every 1s ${as("ci", 7420)}`), /PERMISSION_DENIED/);
 
   await admin(`${revoke}; safefile token create next --group readers -o next.token`);
-  await admin(codeOf("docs/deployment.md", "safefile-server renew"));
-  await admin(codeOf("docs/deployment.md", "add-replica"));
+  await admin(codeOf(PAGE, "safefile-server renew"));
+  await admin(codeOf(PAGE, "add-replica"));
   assert.match(await admin(list), /^admin .* admins\nviewer .* readers\nnext .* readers$/);
 
   assert.match(await admin("safefile schedules"), /^every 10m +last /);

@@ -63,7 +63,7 @@ test("after a script has ruined a quarter of a share", {
   for (const command of commands) {
     if (!command.includes(" init ")) await root(command);
     else {
-      const line = codeOf("docs/console.md", "Environment=").trim().replace("0.0.0.0:7430", CONSOLE);
+      const line = codeOf("docs/production.md", "Environment=").trim().replace("0.0.0.0:7430", CONSOLE);
       await root(`${command} --user alice; sed -i '/^\\[Service\\]/a ${line}' /etc/safefile/units/safefile-1.service`);
     }
   }
@@ -147,7 +147,7 @@ test("after a script has ruined a quarter of a share", {
     await undoLast();
     await timed("safefile mirror wait");
     await root("systemctl stop safefile-1 safefile-2; find /srv/data -mindepth 1 -delete");
-    await timed(codeOf("docs/deployment.md", "safefile-server rebuild"));
+    await timed(codeOf("docs/backup-and-upgrade.md", "runuser"));
     await assertRuined();
     await eventually(async () => assert.ok((await admin("safefile incidents --unresolved")).includes(command)));
     await timed(command);

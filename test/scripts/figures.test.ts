@@ -25,6 +25,8 @@ test("a new measurement reaches the README, its chart and the performance page, 
   assert.ok(readme.includes(`measured with version ${VERSION} `));
   assert.doesNotMatch(readme, /\| MinIO/);
   assert.ok(performance.includes(`| 7,203 | 3.00 / 4.00 ms | etcd 303; SeaweedFS filer 103 | ${VERSION} |`));
+  assert.match(performance, /^\| first capture \| [\d,]+ files, [\d,]+ MB \| [\d.]+ s \| [\d.]+ s \|/m);
+  assert.doesNotMatch(performance, /goal/);
   const ticks = [...chart.matchAll(/"middle" class="quiet">([^<]*)</g)].map(([, text]) => text);
   assert.deepEqual(ticks, ["1", "16", "64"]);
   assert.match(chart, />8,000</);

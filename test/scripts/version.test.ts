@@ -7,7 +7,7 @@ test("a new version reaches the names of packages and images, and leaves what a 
     `npm install safefile-server-${version}.tgz; pip install safefile_client-${version}-py3-none-any.whl\n` +
     `image: localhost/safefile:${version}; "$module@v${version}"; safefile-${version}.crate\n` +
     "Version 0.1.0 refuses format 2. Connect to safefile:7420 or 10.0.0.1.";
-  assert.equal(withVersion("docs/install.md", page("0.2.0"), "1.10.0"), page("1.10.0"));
+  assert.equal(withVersion("docs/getting-started.md", page("0.2.0"), "1.10.0"), page("1.10.0"));
   assert.deepEqual(["README.md", "deploy/compose/compose.yaml", "CHANGELOG.md"].map(mayHoldVersion), [
     true,
     true,

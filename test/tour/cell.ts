@@ -13,7 +13,7 @@ import { tempVolume } from "../support/volume.js";
 export interface Cell {
   /** One directory, as the host of each replica sees it. */
   readonly mounts: readonly string[];
-  /** How long a mount may show what another host has changed since, by docs/network-volumes.md. */
+  /** How long a mount may show what another host has changed since, by docs/production.md. */
   readonly cacheMs: number;
   /** Whether a small move makes a copy there, and says so. */
   readonly keepsOldNames?: boolean;

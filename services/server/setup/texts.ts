@@ -6,7 +6,7 @@ import { addressOf, localAddressOf } from "./addresses.js";
 import type { Plan } from "./plan.js";
 
 const REDIS_USER = "safefile";
-/** Those of docs/redis.md. */
+/** Those of docs/production.md. */
 const REDIS_RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 

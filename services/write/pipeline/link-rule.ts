@@ -1,7 +1,7 @@
 /**
  * The rule for new symbolic links. The service follows none (I12), but other programs do, and with their own rights. So
  * a link may lead only to where its maker may read, and stand only where its maker may change everything.
- * docs/links.md has the rule for users.
+ * docs/security.md has the rule for users.
  */
 import { LinkDeniedError } from "../../errors/index.js";
 import type { Intent, LinkRights, Source } from "../../model/operation-request.js";

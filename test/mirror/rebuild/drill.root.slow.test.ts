@@ -1,4 +1,4 @@
-/** The drill of docs/mirror.md, as it stands there. */
+/** The drill of docs/backup-and-upgrade.md, as it stands there. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
@@ -16,7 +16,7 @@ import { tempVolume } from "../../support/volume.js";
 runReplicasAsRoot();
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
-const PAGE = new URL("../../../../docs/mirror.md", import.meta.url);
+const PAGE = new URL("../../../../docs/backup-and-upgrade.md", import.meta.url);
 const NOBODY = 65534;
 
 test("the manual's drill works as it is written", async (t) => {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { NamedFileError } from "../../../services/config/named-files.js";
 import { parseJson } from "../../../services/write/content-rules/parser/json.js";
 import { Validator } from "../../../services/write/content-rules/parser/validator.js";
+import { codeOf } from "../../install/machine.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { openRules, type RuleFiles } from "./ruled.js";
 
@@ -167,8 +167,10 @@ test("a changed schema is in force, also for a content that was checked before, 
 });
 
 test("the rules on the page are valid, and reject what it shows", async () => {
-  const page = await readFile(new URL("../../../../docs/content-rules.md", import.meta.url), "utf8");
-  const block = (language: string) => page.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
-  const { verdict } = await openRules(cleanup, { "rules.yaml": block("yaml"), "service.schema.json": block("json") });
+  const block = (words: string) => codeOf("docs/security.md", words);
+  const { verdict } = await openRules(cleanup, {
+    "rules.yaml": block("mediaTypes"),
+    "service.schema.json": block('"required"'),
+  });
   assert.equal(await verdict("conf/web.yaml", "name: web\nport: http\n"), "schema 2 /port must be integer");
 });
