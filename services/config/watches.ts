@@ -13,7 +13,7 @@ export const watchSettings = {
     1_000,
     10,
     100_000,
-    "How many changes may wait for one WatchFiles caller. A caller that falls further behind gets a gap instead of the changes.",
+    "How many changes may wait in memory for one WatchFiles caller. It gets further ones from Redis, and a gap once it is `changesKeptMax` behind.",
   ),
   watchHeartbeatMs: number(
     10_000,

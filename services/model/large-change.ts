@@ -7,6 +7,8 @@ export const TREE_PATHS_MAX = 250_000;
 export const TREE_NAMES_MAX = 48 * 1024 * 1024;
 /** The changes of one part of the receipt: as many as an ordinary transaction has. */
 export const PART_CHANGES_MAX = 1_000;
+/** Up to so many changes, watchers get each one, and the audit trail names each path. */
+export const NAMED_CHANGES_MAX = 8_000;
 
 /** A range of the contents that came with the request. */
 export interface Sent {

@@ -1,6 +1,6 @@
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
-import type { OperationRecord } from "./record.js";
+import type { OperationRecord, PathChange } from "./record.js";
 import type { Warnings } from "./warnings.js";
 
 /** The stages of the pipeline. Files, spans, metrics and errors use the same names. */
@@ -20,6 +20,8 @@ export interface Receipt {
   readonly record: OperationRecord | undefined;
   /** True when an earlier call with the same request_id made the change. */
   readonly replayed: boolean;
+  /** All changes of a large transaction that has up to NAMED_CHANGES_MAX. A replayed receipt lacks them. */
+  readonly named?: readonly PathChange[] | undefined;
   /** The paths that could not get their owner or group. No record has that, so a replayed receipt lacks it. */
   readonly unowned?: ReadonlySet<FilePath> | undefined;
   /** What it could not do as asked. A replayed receipt lacks that, too. */

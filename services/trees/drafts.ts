@@ -4,7 +4,7 @@ import type { Throttle } from "../history/packs/throttle.js";
 import { outlineOf } from "../history/store/receipt.js";
 import { NewPack } from "../history/writers/new-pack.js";
 import { DRAFT } from "../history/writers/new-table.js";
-import { PART_CHANGES_MAX } from "../model/large-change.js";
+import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../model/large-change.js";
 import { partsOf } from "../model/operation.js";
 import type { OperationRecord, PathChange, ReceiptPart } from "../model/record.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
@@ -21,12 +21,12 @@ const byPath = (left: PathChange, right: PathChange): number => (left.path < rig
 export class Drafts implements AsyncDisposable {
   readonly packs: ListedPack[] = [];
   changeCount = 0;
+  /** As in `Receipt`. */
+  named: PathChange[] | undefined = [];
   private sizeBytes = 0;
   private open: NewPack | undefined;
   private load = { changes: 0, sizeBytes: 0 };
   private outline: PathChange[] = [];
-  /** All changes, while they are no more than one part. Several packs may have them all the same. */
-  private few: PathChange[] | undefined = [];
   private parts = 0;
   private readonly heads: DraftHeads;
 
@@ -63,8 +63,8 @@ export class Drafts implements AsyncDisposable {
     const [outlined] = outlineOf({ ...this.header, changes: [change] }).changes as [PathChange];
     // The index needs the base.
     this.outline.push({ ...outlined, baseRevision: change.baseRevision });
-    if (this.changeCount === PART_CHANGES_MAX) this.few = undefined;
-    this.few?.push(this.outline.at(-1) as PathChange);
+    if (this.changeCount === NAMED_CHANGES_MAX) this.named = undefined;
+    this.named?.push(this.outline.at(-1) as PathChange);
     this.heads.add(head);
     this.changeCount += 1;
     this.load.changes += 1;
@@ -77,7 +77,9 @@ export class Drafts implements AsyncDisposable {
     const { changeCount, sizeBytes, trees } = this;
     const receipt = this.addPart(this.header, { part: 0, changeCount, sizeBytes, trees });
     await this.endPack();
-    return { ...receipt, changes: this.few?.sort(byPath) ?? receipt.changes };
+    // Several packs may have them all the same.
+    const few = changeCount <= PART_CHANGES_MAX ? this.named : undefined;
+    return { ...receipt, changes: few?.sort(byPath) ?? receipt.changes };
   }
 
   /** Undefined without changes. The entries get the time of the commit, as the changes do by the names of their packs. */

@@ -6,6 +6,7 @@ import { eachOf } from "../model/each.js";
 import type { LargeChange, LargeProgress } from "../model/large-change.js";
 import type { Lease, Operation } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
+import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { timeAfter } from "../storage/protocol/clock.js";
@@ -39,6 +40,7 @@ const LOOK_MS = 1_000;
 export class LargeAttempt {
   /** As in `Receipt`. */
   unowned: ReadonlySet<FilePath> | undefined;
+  named: Receipt["named"];
   /** As in `Execution`. */
   copied: readonly Identified[] = [];
   private committing: Commit | undefined;
@@ -107,6 +109,7 @@ export class LargeAttempt {
     this.copied = execution.copied;
     const pages = await workplace.plan.end();
     const receipt = await drafts.end();
+    this.named = drafts.named;
     // The staged files and the plan must outlive a power cut, and no retired baton may come back.
     await volume.syncAll();
     // The time of the commit, not of the start: a restore to a time in between must not contain the change.

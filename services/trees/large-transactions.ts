@@ -8,7 +8,7 @@ import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
-import { type LargeChange, type Load, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
+import { type LargeChange, type Load, NAMED_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { Operation } from "../model/operation-request.js";
 import { isSameRequest, ownedId, type RequestName } from "../model/owned-id.js";
@@ -120,7 +120,7 @@ export class LargeTransactions {
     const receiptOf = async (record: OperationRecord): Promise<Receipt> => {
       const receipt = await this.published(operation, record, change);
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);
-      return { ...receipt, unowned: attempt.unowned, warnings };
+      return { ...receipt, unowned: attempt.unowned, named: attempt.named, warnings };
     };
     let earlier: OperationRecord | undefined;
     try {
@@ -268,12 +268,13 @@ export class LargeTransactions {
     const { index, claims, archive } = this.dependencies;
     const receipt = await claims.receiptOf(claim);
     const { changeCount = Infinity } = (receipt?.requestId && receipt.large) || {};
-    const changes = [];
-    if (changeCount <= PART_CHANGES_MAX)
-      for await (const part of archive.partsOf(claim.operation)) changes.push(...part.changes);
-    const isWhole = changes.length === changeCount;
-    if (receipt?.requestId) await index.apply([{ ...receipt, changes: isWhole ? changes : [] }]);
-    if (!isWhole) await index.untold.tellGap();
+    if (receipt?.requestId) await index.apply([{ ...receipt, changes: [] }]);
+    let toldCount = 0;
+    for await (const part of changeCount <= NAMED_CHANGES_MAX ? archive.partsOf(claim.operation) : []) {
+      await index.untold.tell(part);
+      toldCount += part.changes.length;
+    }
+    if (toldCount !== changeCount) await index.untold.tellGap();
   }
 
   /**

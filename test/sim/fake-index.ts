@@ -96,6 +96,8 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   ],
   // TELL_GAP. This fake keeps no log of changes.
   "347369968d50d552b706770dbb7df1a8a9f30786": () => 0,
+  // TELL
+  "85eee13b8604e82377a5afc94372e5207480e9c9": () => 0,
   // READY
   "5518cc5d9c9649c33f5c946ea0bc468589e35559": (redis, prefix) => redis.get(`${prefix}ready`),
   // PATHS

@@ -308,12 +308,17 @@ test("a replica that shuts down ends its watches, and the client continues at an
   assertInOrder(moving.changes);
 });
 
-test("I14: a reader that stops reading gets a gap, uses no more memory, and does not delay others", {
+test("I14: a reader that stops reading gets a gap once the log has gone on, uses no more memory, and does not delay others", {
   timeout: 120_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   // Room for one batch of changes, which a reader that keeps up takes out one by one.
-  const cluster = await Cluster.start(cleanup, 1, { ...QUIET, watchBufferMax: 60, indexGatherMs: 10 });
+  const cluster = await Cluster.start(cleanup, 1, {
+    ...QUIET,
+    watchBufferMax: 60,
+    changesKeptMax: 100,
+    indexGatherMs: 10,
+  });
   const [client] = cluster.clients as [SafefileClient];
   // The smallest window, from which the test reads nothing.
   const slow = new SafefileClient({

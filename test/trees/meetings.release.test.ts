@@ -25,10 +25,10 @@ async function run(...words: string[]): Promise<string> {
 
 const WATCHING = { timeout: 60_000 };
 
-test("a watcher gets a gap for more than 1,000 changes, also for the first ones of a volume", WATCHING, async () => {
+test("a watcher gets a gap for more than 8,000 changes, also for the first ones of a volume", WATCHING, async () => {
   const watch = client.watch("many", { recursive: true });
   await watch.next();
-  await client.changeTree(Object.keys(manyIn("many", 1_001)).map((name) => write(name)));
+  await client.changeTree(Object.keys(manyIn("many", 8_001)).map((name) => write(name)));
   for await (const { event } of watch) if (event.case === "gap") return;
   assert.fail("the watch has ended");
 });

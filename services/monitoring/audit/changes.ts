@@ -1,5 +1,5 @@
 import { SafeOperationError } from "../../errors/index.js";
-import { PART_CHANGES_MAX } from "../../model/large-change.js";
+import { NAMED_CHANGES_MAX, PART_CHANGES_MAX } from "../../model/large-change.js";
 import { isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Submission, Submit } from "../../write/pipeline/submit.js";
@@ -8,29 +8,33 @@ import type { Trail } from "./trail.js";
 
 /** Beyond so many paths that a large transaction has named, its trees stand for those that lie in them. */
 const NAMED_MAX = 100;
+/** An entry has room for twice the names of one part, were each as long as a path can be. */
+const CHARACTERS_MAX = 2 * PART_CHANGES_MAX * 4096;
 
 /**
- * The paths of a committed change, after those that were `named`. Of a large transaction an entry has the trees in which
- * they lie, and their number.
+ * The paths of a committed change, after those that were `named`. Of a large transaction whose `changes` are not
+ * all at hand, an entry has the trees in which they lie, and their number.
  */
 export function pathsOf(
-  { changes, large }: OperationRecord,
+  { changes: own, large }: OperationRecord,
   named: readonly string[] = [],
+  changes = own,
 ): Pick<CallEntry, "paths" | "pathCount"> {
-  if (!large || large.changeCount <= changes.length)
-    return { paths: [...new Set([...named, ...changes.map(({ path }) => path)])] };
+  const paths = [...new Set([...named, ...changes.map(({ path }) => path)])];
+  const fits = () => changes === own || paths.reduce((sum, { length }) => sum + length, 0) <= CHARACTERS_MAX;
+  if (!large || (large.changeCount <= changes.length && fits())) return { paths };
   const { trees, changeCount } = large;
   const told = named.length <= NAMED_MAX ? named : named.filter((path) => !trees.some((tree) => isWithin(path, tree)));
   return { paths: [...new Set([...told, ...trees])], pathCount: changeCount };
 }
 
 /** The first paths that a change has copied or moved from. No record has the source of a copy. */
-function sourcesOf({ intents, large }: Submission): string[] {
+function sourcesOf({ intents, large }: Submission, countMax: number): string[] {
   const sources = new Set<string>();
   for (const whole of large?.wholes ?? [])
-    if (whole.action !== "delete" && sources.add(whole.path).size >= PART_CHANGES_MAX) return [...sources];
+    if (whole.action !== "delete" && sources.add(whole.path).size >= countMax) return [...sources];
   for (const { source } of large?.intents ?? intents)
-    if (source && "path" in source && sources.add(source.path).size >= PART_CHANGES_MAX) break;
+    if (source && "path" in source && sources.add(source.path).size >= countMax) break;
   return [...sources];
 }
 
@@ -50,7 +54,7 @@ export const recording =
         doubt = operation.id;
         onBegin?.(operation);
       });
-      const { record, replayed } = finished.receipt;
+      const { record, replayed, named } = finished.receipt;
       if (record && !replayed) {
         const { identity, operation, requestId, traceId } = record;
         const call = onCommit(wanted);
@@ -58,7 +62,11 @@ export const recording =
           kind: "call",
           ...call,
           identity,
-          ...pathsOf(record, [...call.paths, ...sourcesOf(wanted)]),
+          ...pathsOf(
+            record,
+            [...call.paths, ...sourcesOf(wanted, named ? NAMED_CHANGES_MAX : PART_CHANGES_MAX)],
+            named,
+          ),
           operation,
           requestId,
           traceId,

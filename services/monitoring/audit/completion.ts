@@ -1,10 +1,11 @@
 import { inSlices } from "../../model/event-loop.js";
+import { NAMED_CHANGES_MAX } from "../../model/large-change.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { ChangeKind, OperationRecord, PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { type Heads, isDamage } from "../../storage/protocol/heads.js";
+import { type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { closedName, removeTree } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded } from "../../volume/volume.js";
@@ -86,7 +87,8 @@ export class Completion {
       missing.delete(operation);
     }
     for (const record of await this.largeMissingIn(chain))
-      if (!changes.some(({ entry }) => entry.operation === record.operation)) changes.push(missingOf(record));
+      if (!changes.some(({ entry }) => entry.operation === record.operation))
+        changes.push(missingOf(record, await this.namedBy(record)));
     for (const [path, some] of Map.groupBy(missing.values(), (each) => each.path))
       changes.push(...(await this.committedOf(path, some)));
     changes.sort((left, right) => left.timeMs - right.timeMs);
@@ -109,6 +111,18 @@ export class Completion {
       if (missing.size === 0) break;
     }
     return [...missing.values()];
+  }
+
+  /** As in `Receipt`. */
+  private async namedBy({ operation, large }: OperationRecord): Promise<PathChange[] | undefined> {
+    if ((large?.changeCount ?? 0) > NAMED_CHANGES_MAX) return undefined;
+    const named: PathChange[] = [];
+    try {
+      for await (const { changes } of this.history.journals.packed.partsOf(operation)) named.push(...changes);
+      return named;
+    } catch (error) {
+      return ignoreDamage(error);
+    }
   }
 
   /** Reads a chain backwards, as far as it can have entries of records that its last seal does not cover. */
@@ -170,10 +184,14 @@ export class Completion {
   }
 }
 
-function missingOf(record: OperationRecord): Missing {
+function missingOf(record: OperationRecord, named?: readonly PathChange[]): Missing {
   const { operation, identity, requestId, traceId, timeMs, changes, large } = record;
   const { path = "" as FilePath, revision = 0 } = changes[0] ?? {};
-  const about = { identity, method: large ? "TreeService/ChangeTree" : methodOf(changes), ...pathsOf(record) };
+  const about = {
+    identity,
+    method: large ? "TreeService/ChangeTree" : methodOf(changes),
+    ...pathsOf(record, [], named),
+  };
   const ids = { operation, requestId, traceId };
   return { path, revision, timeMs, entry: { kind: "call", ...about, ...ids, outcome: "COMMITTED", recovered: true } };
 }

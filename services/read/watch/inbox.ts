@@ -3,9 +3,15 @@ import { waitFor } from "../../model/waiting.js";
 import type { FeedListener } from "./feed.js";
 import { covers, type WatchScope } from "./scope.js";
 
-export type Arrival = { readonly hint: ChangeHint } | { readonly gap: FeedPosition };
+/** Changes that found no room. The log in Redis still has them, unless the watch is very late. */
+export interface Overflow {
+  readonly after: FeedPosition;
+  until: number;
+}
 
-/** The queue of one watch. It is bounded: a slow caller gets a gap instead of filling the memory (I14). */
+export type Arrival = { readonly hint: ChangeHint } | { readonly gap: FeedPosition } | Overflow;
+
+/** The queue of one watch. It is bounded: of what a slow caller has yet to get, it notes only the place in the log (I14). */
 export class Inbox implements FeedListener {
   private waiting: Arrival[] = [];
   private wake: (() => void) | undefined;
@@ -21,8 +27,10 @@ export class Inbox implements FeedListener {
     this.heard = position;
     for (const hint of hints) {
       if (!covers(this.scope, hint.path)) continue;
-      if (this.waiting.length >= this.arrivalsMax) this.miss({ ...position, sequence: hint.sequence });
-      else this.waiting.push({ hint });
+      const last = this.waiting.at(-1);
+      if (last && "until" in last) last.until = hint.sequence;
+      else if (this.waiting.length < this.arrivalsMax) this.waiting.push({ hint });
+      else this.waiting.push({ after: { ...position, sequence: hint.sequence - 1 }, until: hint.sequence });
     }
     if (this.waiting.length > 0) this.wake?.();
   }

@@ -7,7 +7,7 @@ import { type Head, isDamage } from "../../storage/protocol/heads.js";
 import { revisionsOf } from "../query/revisions.js";
 import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
-import { Inbox } from "./inbox.js";
+import { Inbox, type Overflow } from "./inbox.js";
 import { covers, type WatchScope } from "./scope.js";
 
 /** For so many paths a watch remembers the revision that it has sent last. */
@@ -27,7 +27,7 @@ const PAGE_MAX = 500;
  *
  *     catch up   with a resume token, `catchUp` reads the log in Redis from there to its end
  *     join       the feed begins to fill the inbox, and `pages` reads what lies between the two
- *     follow     `run` takes changes from the inbox, and sends heartbeats while it is empty
+ *     follow     `run` takes changes from the inbox, or from the log if that was full, and sends heartbeats while it is empty
  *
  * A gap at any step means that changes may be missing, and that the caller has to list the files again.
  */
@@ -75,12 +75,28 @@ export class Watcher {
         // While Redis does not answer, silence does not mean that nothing has changed, so no heartbeat is sent.
         if (this.feed.isCurrent) yield { kind: "heartbeat", position: later(begin, quiet) };
       } else if ("gap" in arrival) yield this.gap(arrival.gap);
+      else if ("until" in arrival) yield* this.overflow(arrival, begin, signal);
       else {
         const { generation, run } = this.inbox.position ?? begin;
         const isOld = sameLog(begin, { generation, run, sequence: 0 }) && arrival.hint.sequence <= begin.sequence;
         if (!isOld) yield* this.tell(arrival.hint, { generation, run, sequence: arrival.hint.sequence });
       }
     }
+  }
+
+  /** Sends the changes for which the inbox had no room, as those of a large transaction. */
+  private async *overflow(
+    { after, until }: Overflow,
+    begin: FeedPosition,
+    signal: AbortSignal,
+  ): AsyncGenerator<WatchEvent> {
+    try {
+      if (yield* this.pages(later(begin, after), signal, until)) return;
+    } catch (error) {
+      // A watch outlasts a failure of Redis.
+      if (!(error instanceof IndexUnavailableError)) throw error;
+    }
+    yield this.gap({ ...after, sequence: until });
   }
 
   /** Sends what the log holds after the token `from`, and returns the position reached. */

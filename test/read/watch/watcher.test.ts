@@ -112,6 +112,17 @@ test("late and repeated hints change neither the order nor the events", async (t
   assert.deepEqual(texts, ["r1", "r2", "r3", "r4", "r5", "r6"]);
 });
 
+test("changes that find no room in the inbox come from the log", async (t) => {
+  const numbers = Array.from({ length: 3 * LIMITS.watchBufferMax }, (_, at) => at + 1);
+  const { texts } = await said(t, history(numbers.length), new Log(), (log) => {
+    log.hints = numbers.map((number) => hint(number, number));
+  });
+  assert.deepEqual(
+    texts,
+    numbers.map((number) => `r${number}`),
+  );
+});
+
 test("an outside change is reported before the change that found it, and a token between the two repeats both", async (t) => {
   const { texts, events } = await said(t, history(3, 2), new Log(), (log) => {
     log.hints = [hint(1, 1), hint(2, 3)];
@@ -154,23 +165,15 @@ test("when the log is replaced during a watch, there is one gap", async (t) => {
   assert.deepEqual(texts, ["gap"]);
 });
 
-test("the queue for a slow watcher is bounded, and one gap stands for everything that did not fit", () => {
+test("the queue for a slow watcher is bounded, and one place in the log stands for everything that did not fit", () => {
   const inbox = new Inbox({ path: "", recursive: true }, 10);
   const hints = Array.from({ length: 1_000 }, (_, at) => hint(at + 1, at + 1));
   inbox.hear(hints.slice(0, 10), { ...LOG, sequence: 10 });
   for (let at = 10; at < 1_000; at++) inbox.hear([hints[at]!], { ...LOG, sequence: at + 1 });
   const taken = [];
   for (let next = inbox.take(); next; next = inbox.take()) taken.push(next);
-  assert(taken.length <= 10);
-  assert("gap" in taken[0]!);
-  assert.equal(taken.filter((each) => "gap" in each).length, 1);
-  // Nothing is missing between the gap and the next hint.
-  const [gap, ...rest] = taken;
-  const first = "gap" in gap! ? gap.gap.sequence : 0;
-  assert.deepEqual(
-    rest.map((each) => ("hint" in each ? each.hint.sequence : 0)),
-    Array.from({ length: 1_000 - first }, (_, at) => first + at + 1),
-  );
+  const rest = { after: { ...LOG, sequence: 10 }, until: 1_000 };
+  assert.deepEqual(taken, [...hints.slice(0, 10).map((each) => ({ hint: each })), rest]);
 });
 
 test("a watch covers its path and the direct entries, or everything below", () => {
