@@ -43,6 +43,7 @@ export type Source =
       readonly path: FilePath;
       readonly revision: number;
       readonly sizeBytes: number;
+      readonly operation?: OperationId | undefined;
       find(): Promise<Content>;
     }
   /** The present content, for a change of attributes. */

@@ -133,9 +133,10 @@ export class PastTree {
   }
 
   /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */
-  async parentAt(path: FilePath): Promise<SourceRevision | undefined> {
+  async parentAt(path: FilePath, onUnread?: () => void): Promise<SourceRevision | undefined> {
     const live = await this.directories.at(path);
     const then = await this.thenOf(path).catch(ignoreUnknown);
+    if (!then) onUnread?.();
     return await this.directory(path, live, then ?? NO_HISTORY, true);
   }
 

@@ -48,8 +48,11 @@ export class Comparison {
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
-      if (step.change?.operation || (step.change?.kind === "RESTORE" && type === "symlink")) {
-        const intent = await this.intents.of(step, step.change);
+      if (
+        step.change?.kind === "RESTORE" &&
+        (type === "symlink" || (step.change.operation && this.dependencies.contents))
+      ) {
+        const intent = this.intents.planned(step) ?? (await this.intents.of(step, step.change));
         if (intent.isLink) await checkExpectedLink(this.dependencies.volume, intent, this.intents.linkRights);
         const maker = { identity: "", signal: new AbortController().signal, linkRights: this.intents.linkRights };
         await this.dependencies.contents?.checkExpected(intent, maker);
@@ -69,7 +72,7 @@ export class Comparison {
   ): void {
     if (change) this.hardLinks.add(id, { path, change });
     else if (action === "UNCHANGED") {
-      const again = this.job.request.overwrite === "always" ? changeTo(source, path) : undefined;
+      const again = this.job.request.overwrite === "always" ? this.changeTo(source, path) : undefined;
       this.hardLinks.add(id, { path, liveId: live?.hardLinkId ?? path, change: again });
     }
   }
@@ -105,7 +108,7 @@ export class Comparison {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
-    return marked({ ...idle, action, change: changeTo(source, idle.path) }, source);
+    return marked({ ...idle, action, change: this.changeTo(source, idle.path) }, source);
   }
 
   private async byPolicy(
@@ -178,11 +181,13 @@ export class Comparison {
       : (await this.dependencies.revisions.head(path))?.record.timeMs;
     return (changedMs ?? 0) > createTimeMs;
   }
-}
 
-function changeTo({ type, path, mode, rights, operation, at, stamp }: SourceRevision, target: FilePath): StepChange {
-  const kind = hasContent(type) ? "RESTORE" : "MAKE_DIRECTORY";
-  return { kind, mode, rights, operation, at, stamp, from: path === target ? undefined : path };
+  private changeTo(source: SourceRevision, target: FilePath): StepChange {
+    const { type, path, mode, rights, operation, at, stamp } = source;
+    const kind = hasContent(type) ? "RESTORE" : "MAKE_DIRECTORY";
+    const mtimeNs = this.job.request.keepTimes && type === "file" ? source.mtimeNs?.toString() : undefined;
+    return { kind, mode, rights, mtimeNs, operation, at, stamp, from: path === target ? undefined : path };
+  }
 }
 
 /** Versions up to 0.3.0 have set times only to a microsecond. */

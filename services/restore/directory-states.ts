@@ -6,10 +6,12 @@ import { type FilePath, parentOf } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import { ignoreNotPlain, succeeded, unless } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
+import type { RestoreProgress } from "./job.js";
 import type { DirectoryState, Step } from "./step.js";
 
 /** Errors that mean that a directory is gone, or belongs to another user. Its time is then left alone. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
+const UNDATED_NAMED = 3;
 
 /** The present states of the directories whose entries `steps` change. Without `withTimes`, only of the missing ones. */
 export async function statesBefore(
@@ -64,16 +66,16 @@ async function namesIn({ volume }: RestoreDependencies, path: FilePath): Promise
   return names && hash("sha256", names.join("/"), "base64url");
 }
 
-/** Gives directories the times of `states`. Returns for how many the service lacks the right. */
+/** Gives directories the times of `states`. Tells for which of them the service lacks the right. */
 export async function dateDirectories(
   dependencies: RestoreDependencies,
   states: readonly DirectoryState[],
-): Promise<number> {
-  let refused = 0;
+): Promise<Pick<RestoreProgress, "directoryTimesNotKept" | "undatedPaths">> {
+  const refused: FilePath[] = [];
   await eachOf(states, BATCH, async ({ path, mtimeNs, names }) => {
     if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(dependencies, path)))) return;
     const dating = unless(["ENOENT", "ENOTDIR"], dependencies.volume.dateDirectory(path, BigInt(mtimeNs)));
-    if (!(await succeeded(dating.catch(ignoreNotPlain), ["EACCES", "EPERM"]))) refused += 1;
+    if (!(await succeeded(dating.catch(ignoreNotPlain), ["EACCES", "EPERM"]))) refused.push(path);
   });
-  return refused;
+  return { directoryTimesNotKept: refused.length, undatedPaths: refused.slice(0, UNDATED_NAMED) };
 }

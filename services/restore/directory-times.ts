@@ -37,8 +37,7 @@ export async function timesAfter(
     const mayChange = () =>
       overwrite === "always" && isWithin(directory, target ?? path) && rights.allows(job, action, directory);
     if (isThere && !mayChange()) return undefined;
-    // A step has reported what keeps the history of a directory from being read.
-    const mtimeNs = times.get(directory) ?? (await timeOf?.(directory).catch(() => undefined));
+    const mtimeNs = times.get(directory) ?? (await timeOf?.(directory));
     if (mtimeNs === undefined || (isThere && live.mtimeNs === mtimeNs && !touched.has(directory))) return undefined;
     return { path: directory, mtimeNs: String(mtimeNs) };
   };

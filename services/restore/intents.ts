@@ -37,6 +37,34 @@ export class Intents {
     else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
   }
 
+  /** `permit` as a question. */
+  allows(step: Step): boolean {
+    try {
+      this.permit(step);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * The intent of a file whose step says all but its content; undefined for any other step. It reads no record: a
+   * transaction finds that together with the head of the path.
+   */
+  planned({ path, type, sizeBytes, sourceRevision: revision, change }: Step): Intent | undefined {
+    if (!change?.operation || type !== "file" || change.mode === undefined) return undefined;
+    const { kind, mode, operation, hardLink, from = path } = change;
+    if (this.job.request.keepTimes && change.mtimeNs === undefined) return undefined;
+    const mtimeNs = change.mtimeNs === undefined ? undefined : BigInt(change.mtimeNs);
+    const find = async () => {
+      const { content } = await this.revision(from, revision, operation);
+      if (!content) throw new BackupVersionError({ path: from, revision });
+      return content;
+    };
+    const source = { from: "revision" as const, path: from, revision, sizeBytes, operation, find };
+    return { path, kind, source, isLink: false, mode, mtimeNs, hardLink, precondition };
+  }
+
   /** The changes that made the sources of steps, as far as they can be read together. */
   sourcesOf(steps: readonly Step[]): Promise<(Head | undefined)[]> {
     return this.dependencies.heads.headsAt(

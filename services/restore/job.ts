@@ -47,6 +47,8 @@ export type RestoreProgress = typeof NO_COUNTS &
     filesUnsteady?: number;
     hardLinksNotKept?: number;
     directoryTimesNotKept?: number;
+    /** A few of them. */
+    undatedPaths?: readonly string[];
     remainingMs?: number | undefined;
   };
 

@@ -15,6 +15,7 @@ import { HardLinks } from "./hard-links.js";
 import { Intents } from "./intents.js";
 import type { Job, Remarks } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
+import { Parents } from "./parents.js";
 import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
@@ -48,18 +49,20 @@ export class Planner {
   }
 
   async run(): Promise<RestorePlan> {
-    const { dryRun, tree, allowWriters } = this.job.request;
+    const { dryRun, tree, allowWriters, undo, archive } = this.job.request;
     this.demandRead();
     const { steps, after } = await this.outline();
     this.demandRead();
     if (dryRun) return { steps, after, before: [] };
-    const { large, limits, history } = this.dependencies;
+    const { large, limits, history, volume } = this.dependencies;
     // Beside an older replica the links become copies, and each says so.
     if (steps.some(({ change }) => change?.hardLink)) await history.tryExactTrees(this.stop);
     // A job must not bring about the upgrade to format 3, which cannot be taken back.
     const hasTransactions = !allowWriters && steps.length >= limits.restoreGroupMin && (await large.isReady());
+    // An undo leases each path, an import holds its small files in memory, and on a network volume progress would stand still.
+    const isBulk = tree && !undo && !archive && volume.kind === "local";
     return {
-      steps: hasTransactions ? await withTransactions(steps, limits.restoreGroupMin) : steps,
+      steps: hasTransactions ? await withTransactions(steps, limits.restoreGroupMin, isBulk) : steps,
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };
@@ -93,7 +96,7 @@ export class Planner {
   private async ofPoint(): Promise<Outline> {
     const { dependencies, job } = this;
     const { request, createTimeMs } = job;
-    const { path, target } = request;
+    const { target } = request;
     const point = await pointOf(dependencies, request, createTimeMs);
     const past = new PastTree(dependencies, point, target === undefined, this.directories);
     const selection = new Selection(past, request);
@@ -103,21 +106,17 @@ export class Planner {
     const selected = await this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
     this.remarks = { ...selection.extra, pointNote: noteOn(point) };
     const compared = await withoutNeeded(await withoutCovered(selected));
-    const parentOf = async (directory: FilePath) => {
-      if (target === undefined) return await past.parentAt(directory);
-      // The directories above the target stand for none of the source.
-      return directory.length < target.length
-        ? undefined
-        : await past.parentAt(`${path}${directory.slice(target.length)}` as FilePath);
-    };
+    const parents = new Parents(past, request);
+    const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
     const globs = snapshot && globsOf(snapshot);
     const isExcluded = async (directory: FilePath): Promise<boolean> =>
       globs ? !(await globs.selects(directory)) : ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
     const steps = await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf, mustStay });
-    const timeOf = async (directory: FilePath) => (await parentOf(directory))?.mtimeNs;
-    return { steps, after: await timesAfter(dependencies, job, this.directories, steps, this.times, timeOf) };
+    const timeOf = (directory: FilePath) => parents.timeOf(directory);
+    const after = await timesAfter(dependencies, job, this.directories, steps, this.times, timeOf);
+    return { steps: (await parents.leftBeside(steps)).concat(steps), after };
   }
 
   private async ofArchive(): Promise<Outline> {

@@ -1,16 +1,20 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
+import { BATCH } from "../model/batches.js";
+import { batchesOf, eachOf } from "../model/each.js";
+import { filterInSlices } from "../model/event-loop.js";
+import { PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
-import type { Head } from "../storage/protocol/heads.js";
 import type { Submission } from "../write/pipeline/submit.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { Intents } from "./intents.js";
 import { type Job, requestIdOf, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
 import { failed, isFileState, left, type Step, type StepChange, stateOf, unowned } from "./step.js";
+import { inTransaction } from "./transactions.js";
 import { UNDO_TO } from "./undo-history.js";
 
 /** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
@@ -66,12 +70,27 @@ export class Restoring {
     return signal.aborted || this.standing?.lost.aborted || isLockOver(error);
   }
 
-  /** The intent of a step that has a change; undefined if it must not begin. `made` is as in `Intents.of`. */
-  async readyIntent(step: Step, made: Head | undefined): Promise<Intent | undefined> {
-    this.intents.permit(step);
-    if (this.blocked.has(step.serves ?? step.path) || (await this.awaitedBy(step))) return undefined;
-    const intent = await this.intents.of(step, step.change as StepChange, made);
-    return intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step.seen);
+  /** The intents of those steps that may begin, by their paths. Any other step meets its obstacle again by itself. */
+  async readyIntents(steps: readonly Step[]): Promise<Map<FilePath, TreeIntent>> {
+    const { intents } = this;
+    const ready = new Map<FilePath, TreeIntent>();
+    const add = (step: Step, intent: Intent) => {
+      const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step.seen);
+      ready.set(step.path, inTransaction(guarded, this.labelsOf(step)));
+    };
+    const others = await filterInSlices(steps, (step) => {
+      if (this.blocked.has(step.serves ?? step.path) || !intents.allows(step)) return false;
+      const intent = step.after ? undefined : intents.planned(step);
+      if (intent) add(step, intent);
+      return !intent;
+    });
+    for await (const batch of batchesOf(others, PART_CHANGES_MAX)) {
+      const made = await intents.sourcesOf(batch).catch(() => []);
+      const prepare = async (step: Step, at: number) =>
+        (await this.awaitedBy(step)) ?? add(step, await intents.of(step, step.change as StepChange, made[at]));
+      await eachOf(batch, BATCH, (step, at) => prepare(step, at).catch(() => undefined));
+    }
+    return ready;
   }
 
   /** An old name of a moved file that the job has not restored. */

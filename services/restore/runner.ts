@@ -6,8 +6,8 @@ import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { BATCH } from "../model/batches.js";
-import { allOf, eachOf } from "../model/each.js";
-import { filterInSlices, forEachInSlices, groupInSlices } from "../model/event-loop.js";
+import { eachOf } from "../model/each.js";
+import { filterInSlices, forEachInSlices, groupInSlices, inSlices } from "../model/event-loop.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -19,7 +19,7 @@ import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
 import type { RestorePlan, Step } from "./step.js";
 import { revisionsBy, Transacting } from "./transacting.js";
-import { type Placed, TRANSACTION_STEPS_MAX } from "./transactions.js";
+import { BULK, type Placed, USUAL } from "./transactions.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 /** How many small files count as one for `restoreParallel`. */
@@ -66,7 +66,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
     else {
       await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
-      recorder.progress.directoryTimesNotKept = await dateDirectories(dependencies, after);
+      Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
     return recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
@@ -152,22 +152,24 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async reconcile(): Promise<void> {
     const { dependencies, job } = this;
     const { identity } = job.request;
-    const first = [...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX + TRANSACTION_STEPS_MAX);
-    const byTransactions = new Map<number | undefined, Map<FilePath, number> | undefined>();
-    for (const [, { group: transaction, path }] of first) {
-      if (transaction === undefined || byTransactions.has(transaction)) continue;
+    const firstOpen = (more: number) => [...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX + more);
+    const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
+    const find = async (transaction: number, path: FilePath) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
-      const find = async () => {
-        // Version 0.2.0 has made ordinary transactions, of which the index may not have heard.
-        const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
-        return record && (await revisionsBy(dependencies, record));
-      };
-      byTransactions.set(transaction, await find().catch(unlessPassing));
-    }
-    await eachOf(first, BATCH, async ([place, step]) => {
+      // Version 0.2.0 has made ordinary transactions, of which the index may not have heard.
+      const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
+      return record && (await revisionsBy(dependencies, record));
+    };
+    for await (const [place, step] of inSlices(firstOpen(BULK.steps)))
+      for (const transaction of [step.group, step.part]) {
+        if (transaction === undefined || !this.open.has(place)) continue;
+        if (!byTransactions.has(transaction))
+          byTransactions.set(transaction, await find(transaction, step.path).catch(unlessPassing));
+        const revision = byTransactions.get(transaction)?.get(step.path);
+        if (revision !== undefined) this.close(place, step, { ...step, revision });
+      }
+    await eachOf(firstOpen(USUAL.steps), BATCH, async ([place, step]) => {
       if (!step.change) return;
-      const revision = byTransactions.get(step.group)?.get(step.path);
-      if (revision !== undefined) return this.close(place, step, { ...step, revision });
       // A step with a damaged record stays open, and fails by itself.
       const request = { identity, requestId: requestIdOf(job, place) };
       const record = await dependencies.outcomes.find(request, step.path).catch(unlessPassing);
@@ -179,29 +181,38 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     // A drain lets the changes under way finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
     const transacting = new Transacting(this.dependencies, this.job, restoring);
+    const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
     this.recorder.begin([...this.open.values()]);
-    const partOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
-    for (const part of (await groupInSlices(this.open, partOf)).values()) {
-      await this.carryOutTransaction(transacting, part, signal);
-      const singles = await filterInSlices(part, ([place]) => this.open.has(place));
-      const waves = await groupInSlices(singles, ([, step]) => waveOf(step));
-      for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-        await this.carryOutWave(restoring, wave, signal);
+    const groupOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
+    for (const group of (await groupInSlices(this.open, groupOf)).values()) {
+      const parts = await groupInSlices(group, ([, step]) => step.part ?? step.group);
+      if (parts.size > 1) await this.carryOutTransaction(transacting, group[0]?.[1].group, group, signal, true);
+      for (const [transaction, part] of parts) {
+        await this.carryOutTransaction(transacting, transaction, await openOf(part), signal, false);
+        const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
+        for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
+          await this.carryOutWave(restoring, wave, signal);
+      }
     }
   }
 
   private async carryOutTransaction(
     transacting: Transacting,
-    part: readonly Placed[],
+    transaction: number | undefined,
+    placed: readonly Placed[],
     signal: AbortSignal,
+    isBulk: boolean,
   ): Promise<void> {
-    const [, { group: transaction, path }] = part[0] as Placed;
-    if (transaction === undefined) return;
+    const steps = placed.map(([, step]) => step);
+    if (transaction === undefined || !steps[0]) return;
     this.stop.throwIfAborted();
-    this.recorder.progress.currentPath = path;
-    const steps = part.map(([, step]) => step);
-    const results = await transacting.carryOut(transaction, steps, signal);
-    await allOf(part.map(([place, step]) => results.has(step) && this.note(place, step, results.get(step) as Step)));
+    this.recorder.progress.currentPath = steps[0].path;
+    const results = await transacting.carryOut(transaction, steps, signal, isBulk);
+    await forEachInSlices(
+      placed,
+      ([place, step]) => results.has(step) && this.close(place, step, results.get(step) as Step),
+    );
+    await this.recorder.keepUp();
   }
 
   private async carryOutWave(restoring: Restoring, wave: readonly Placed[], signal: AbortSignal): Promise<void> {

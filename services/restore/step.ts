@@ -36,6 +36,8 @@ export interface Step extends RestoreItem {
   readonly makesParent?: boolean;
   /** The place in the plan of the first of the steps that may share one transaction. The name is that in stored plans. */
   readonly group?: number;
+  /** The same for the smaller transactions that take the place of a bulk one, if that fails. */
+  readonly part?: number;
   /** Steps of a later round come after all others. Undefined means the first round, 0. */
   readonly round?: number;
   /** The old names of a file that had moved here. The step runs only if the job has restored all of them. */
@@ -46,6 +48,8 @@ export interface StepChange {
   readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
   readonly mode?: number | undefined;
   readonly rights?: StoredRights | undefined;
+  /** In decimal, the time that a file gets back. Older plans and those of an undo lack it; the record has it. */
+  readonly mtimeNs?: string | undefined;
   /** With MAKE_DIRECTORY: the directory is there, and gets only `mode` and `rights`. */
   readonly keepsDirectory?: boolean;
   /** The path of the source revision, when that is another one. */
@@ -73,6 +77,7 @@ export const itemOf = ({
   serves: _serves,
   makesParent: _makesParent,
   group: _group,
+  part: _part,
   round: _round,
   after: _after,
   ...item

@@ -1,7 +1,6 @@
 import { SafeOperationError } from "../errors/index.js";
 import { mayPassAfterMs } from "../jobs/obstacles.js";
-import { BATCH } from "../model/batches.js";
-import { eachOf } from "../model/each.js";
+import { forEachInSlices } from "../model/event-loop.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
@@ -10,7 +9,6 @@ import type { RestoreDependencies } from "./dependencies.js";
 import { type Job, transactionIdOf } from "./job.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
 import { failed, isFileState, type Step, unowned } from "./step.js";
-import { inTransaction } from "./transactions.js";
 
 /** How often a transaction begins again without the path for which it was refused. */
 const REPEATS_MAX = 2;
@@ -23,10 +21,11 @@ const WAIT_SHARE = 1 / 4;
 export async function revisionsBy(
   { journals }: Pick<RestoreDependencies, "journals">,
   record: OperationRecord,
+  named = record.changes,
 ): Promise<Map<FilePath, number>> {
-  const isWhole = record.changes.length >= (record.large?.changeCount ?? 0);
+  const isWhole = named.length >= (record.large?.changeCount ?? 0);
   const revisions = new Map<FilePath, number>();
-  for await (const { changes } of isWhole ? [record] : journals.packed.partsOf(record.operation))
+  for await (const { changes } of isWhole ? [{ changes: named }] : journals.packed.partsOf(record.operation))
     for (const { path, revision } of changes) revisions.set(path, revision);
   return revisions;
 }
@@ -44,11 +43,19 @@ export class Transacting {
     private readonly restoring: Restoring,
   ) {}
 
-  /** Returns what became of the steps that the transaction has ended. Throws as `Restoring.carryOut` does. */
-  async carryOut(transaction: number, steps: readonly Step[], signal: AbortSignal): Promise<Map<Step, Step>> {
+  /**
+   * Returns what became of the steps that the transaction has ended. Throws as `Restoring.carryOut` does. A bulk transaction
+   * has one try, since its parts follow.
+   */
+  async carryOut(
+    transaction: number,
+    steps: readonly Step[],
+    signal: AbortSignal,
+    isBulk = false,
+  ): Promise<Map<Step, Step>> {
     const { dependencies, restoring } = this;
     const { restoreGroupMin } = dependencies.limits;
-    if (steps.length < restoreGroupMin || this.rests.left-- > 0) return new Map();
+    if (steps.length < restoreGroupMin || (isBulk ? this.rests.left : this.rests.left--) > 0) return new Map();
     const intents = await this.intentsOf(steps);
     for (let repeats = 0; intents.size >= restoreGroupMin; repeats++) {
       let receipt: Receipt;
@@ -62,6 +69,7 @@ export class Transacting {
         if (restoring.isEndedBy(error, signal)) throw error;
         if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
           return new Map(steps.flatMap((step) => (intents.has(step.path) ? [[step, failed(step, error)]] : [])));
+        if (isBulk) break;
         const path = error instanceof SafeOperationError && mayPassAfterMs(error) === undefined && error.metadata.path;
         if (repeats < REPEATS_MAX && intents.delete(path as FilePath)) continue;
         this.rests = { left: this.rests.next, next: Math.min(2 * this.rests.next, RESTS_MAX) };
@@ -69,13 +77,13 @@ export class Transacting {
       }
       this.rests = { left: 0, next: 1 };
       // From the receipt, since an earlier runner may have committed this transaction with other steps (I5).
-      const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord);
-      const done = steps.filter(({ path }) => revisions.has(path));
-      const resultOf = (step: Step): Step => ({
-        ...(receipt.unowned?.has(step.path) ? unowned(step) : step),
-        revision: revisions.get(step.path) as number,
+      const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
+      const results = new Map<Step, Step>();
+      await forEachInSlices(steps, (step) => {
+        const revision = revisions.get(step.path);
+        if (revision) results.set(step, { ...(receipt.unowned?.has(step.path) ? unowned(step) : step), revision });
       });
-      return new Map(done.map((step) => [step, resultOf(step)]));
+      return results;
     }
     return new Map();
   }
@@ -85,13 +93,7 @@ export class Transacting {
     // Publication spares a new file by link(2), which a file server may carry out for a name that is gone (I3).
     const isSingle = ({ seen, type }: Step) =>
       restoring.isGuarded && dependencies.volume.kind === "network" && type !== "directory" && !isFileState(seen);
-    const made = await restoring.intents.sourcesOf(steps).catch(() => []);
-    const intents = new Map<FilePath, TreeIntent>();
-    await eachOf(steps, BATCH, async (step, at) => {
-      const intent = isSingle(step) ? undefined : await restoring.readyIntent(step, made[at]).catch(() => undefined);
-      if (intent) intents.set(step.path, inTransaction(intent, restoring.labelsOf(step)));
-    });
-    return intents;
+    return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
   }
 
   private async submit(transaction: number, intents: TreeIntent[], signal: AbortSignal): Promise<Receipt> {

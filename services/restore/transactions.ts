@@ -1,14 +1,22 @@
-import { forEachInSlices, sortedByInSlices, yieldIfDue } from "../model/event-loop.js";
-import { PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
+import { byText, filterInSlices, forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
+import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
 import type { Step } from "./step.js";
 
-/** Up to so many changes, watchers get each one, and the audit trail names each path. */
-export const TRANSACTION_STEPS_MAX = PART_CHANGES_MAX;
-/** A transaction's contents need room twice until it has ended, and the small ones of an import are in memory. */
-const TRANSACTION_BYTES_MAX = 32 * 1024 * 1024;
-/** A larger file gains nothing from a transaction, and runs beside others when it has an operation of its own. */
-const FILE_BYTES_MAX = 1024 * 1024;
+const MIB = 1024 * 1024;
+
+/** The most that one transaction has. Its contents need room twice until it has ended. A larger file runs by itself, beside others. */
+interface Size {
+  readonly steps: number;
+  readonly bytes: number;
+  readonly fileBytes: number;
+}
+
+export const USUAL: Size = { steps: PART_CHANGES_MAX, bytes: 32 * MIB, fileBytes: MIB };
+/** Each transaction costs two flushes of the file system and a head table. Watchers and the audit trail still get each path. */
+export const BULK: Size = { steps: NAMED_CHANGES_MAX, bytes: 256 * MIB, fileBytes: 16 * MIB };
+/** A character of a name counts as so many bytes. So the names of a transaction fit into its entry of the audit trail. */
+const CHARACTER_BYTES = 64;
 
 /** A step with its place in the plan. */
 export type Placed = readonly [place: number, step: Step];
@@ -19,27 +27,46 @@ function phaseOf({ change, round = 0 }: Step): string | undefined {
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
 }
 
+/** Cuts steps that follow each other into transactions. */
+class Cutter {
+  private bytes = 0;
+  private first: number | undefined;
+
+  constructor(private readonly size: Size) {}
+
+  /** The place of the first step of the transaction that this one joins. It joins none that began before `from`. */
+  firstFor({ path, sizeBytes, change }: Step, place: number, from = 0): number {
+    const bytes = sizeBytes + CHARACTER_BYTES * (path.length + (change?.from?.length ?? 0));
+    const { first = -1, size } = this;
+    if (first < from || place - first === size.steps || this.bytes + bytes > size.bytes)
+      [this.first, this.bytes] = [place, 0];
+    this.bytes += bytes;
+    return this.first as number;
+  }
+}
+
 /** Puts the steps of a plan into transactions, in each phase that has `stepsMin` for them. */
-export async function withTransactions(steps: readonly Step[], stepsMin: number): Promise<Step[]> {
+export async function withTransactions(steps: readonly Step[], stepsMin: number, isBulk = false): Promise<Step[]> {
+  const size = isBulk ? BULK : USUAL;
   const arranged: Step[] = [];
   for (let from = 0, to = 0; from < steps.length; from = to) {
     const phase = phaseOf(steps[from] as Step);
-    for (; to < steps.length && phaseOf(steps[to] as Step) === phase; to++) await yieldIfDue();
+    for (; to < steps.length && phaseOf(steps[to] as Step) === phase; to++) if (to % 1024 === 0) await yieldIfDue();
     const all = steps.slice(from, to);
-    const small = phase ? all.filter(({ sizeBytes }) => sizeBytes <= FILE_BYTES_MAX) : [];
+    const small = await filterInSlices(phase ? all : [], ({ sizeBytes }) => sizeBytes <= size.fileBytes);
     let joined = small.length < stepsMin ? [] : small;
     // A new directory then comes right before its entries, and one rename publishes them all.
-    if (phase?.endsWith("make")) joined = await sortedByInSlices(joined, ({ path }) => path);
-    let [transaction, bytes] = [arranged.length, 0];
+    if (phase?.endsWith("make")) joined = await sortedInSlices(joined, (one, other) => byText(one.path, other.path));
+    const [groups, parts] = [new Cutter(size), new Cutter(USUAL)];
     await forEachInSlices(joined, (step) => {
-      bytes += step.sizeBytes;
-      if (arranged.length - transaction === TRANSACTION_STEPS_MAX || bytes > TRANSACTION_BYTES_MAX)
-        [transaction, bytes] = [arranged.length, step.sizeBytes];
-      arranged.push({ ...step, group: transaction });
+      const group = groups.firstFor(step, arranged.length);
+      arranged.push(
+        isBulk ? { ...step, group, part: parts.firstFor(step, arranged.length, group) } : { ...step, group },
+      );
     });
     await forEachInSlices(
       all,
-      (step) => (joined.length === 0 || step.sizeBytes > FILE_BYTES_MAX) && arranged.push(step),
+      (step) => (joined.length === 0 || step.sizeBytes > size.fileBytes) && arranged.push(step),
     );
   }
   return arranged;

@@ -10,6 +10,7 @@ import { plant } from "../capture/engine/scene.js";
 import { listOf } from "../history/packs/shelf.js";
 import { mirrored, Origin } from "../mirror/rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { asOf, planOf, type Request, run, undoOf, watch } from "./jobs.js";
 
@@ -18,6 +19,7 @@ after(() => cleanup.end());
 
 let origin: Origin;
 let client: SafefileClient;
+let address: string;
 let good: Record<string, string>;
 const at = (name: string): string => path.join(origin.root, name);
 const GOOD = { path: "t", tree: true, point: { case: "asOfSnapshot", value: "good" }, keepTimes: true } as const;
@@ -70,7 +72,7 @@ before(async () => {
   for (const [name, of] of Object.entries(links)) fs.linkSync(at(`t/${of}`), at(`t/${name}`));
   const served = await origin.serve(origin.root, { restoreGroupMin: 4 });
   cleanup.defer(async () => await served[Symbol.asyncDispose]());
-  ({ client } = served);
+  ({ client, address } = served);
   await client.captures.run("t");
   // After the first capture, so that only minor revisions have these times.
   execFileSync("find", [at("t"), "-exec", "touch", "-d", "2021-03-04 05:06:07.123456789", "{}", "+"]);
@@ -138,7 +140,10 @@ test("a name whose file has changed since the plan comes back as a copy, and say
   fs.rmSync(at("t/b/kept"));
   const { id } = await run(client, { ...GOOD, dryRun: true });
   fs.writeFileSync(at("t/a/kept"), "else");
-  const { items, seen } = await run(client, planOf(id));
+  const { id: restoreId, items, seen } = await run(client, planOf(id));
   assert.match(items.find(({ path }) => path === "t/b/kept")?.note ?? "", /hard link of t\/a\/kept, and is a copy/);
   assert.deepEqual([fs.readFileSync(at("t/b/kept"), "utf8"), seen.at(-1)?.hardLinksNotKept], ["same", 1n]);
+  const { code, stderr } = await safefile(["watch-restore", restoreId], { address });
+  assert.equal(code, 7, stderr);
+  assert.match(stderr, /t\/b\/kept.*is a copy now/);
 });

@@ -34,3 +34,19 @@ test("retention keeps what a running job needs, and a job neither guesses nor go
   await assert.rejects(client.readRevision("held/a", 1), /Retention or a purge has removed/);
   assert.deepEqual([(await run(client, undoOf(id))).lines, await text("held/a")], [["RESTORED held/a"], "z"]);
 });
+
+test("a parent whose revision of the point is gone is named, also if the restore does not select it", async (t) => {
+  const { client, text } = await served(t);
+  await client.makeDirectory("top", { mode: 0o700 });
+  await client.write("top/file", Buffer.from("then"));
+  await client.pin("top/file", 1);
+  const point = await now();
+  await client.remove("top", { recursive: true });
+  await client.makeDirectory("top");
+  await client.remove("top", { recursive: true });
+  await client.setRetention([{ path: "", keepLast: 1 }]);
+  await client.applyRetention();
+  const { lines, items } = await run(client, { path: "top/file", point, keepTimes: true });
+  assert.deepEqual([lines, await text("top/file")], [["LEFT top", "RESTORED top/file"], "then"]);
+  assert.match(items[0]?.note ?? "", /does not get the rights or the time/);
+});

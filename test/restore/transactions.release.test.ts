@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { OverwritePolicy, RestoreAction, type SafefileClient } from "@safefile/client";
+import { AdminService, OverwritePolicy, RestoreAction, RevisionKind, type SafefileClient } from "@safefile/client";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { withTransactions } from "../../services/restore/transactions.js";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
-import { assertTree, now, planOf, run, start, treeOf, undoOf, watch } from "./jobs.js";
+import { assertTree, now, planOf, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
 
 const MIB = 1024 * 1024;
 /** With a long `lockWaitMs`, no transaction gives up on a busy machine. */
@@ -29,7 +29,7 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
   const transactionsOf = async (steps: readonly Step[], stepsMin = 2) =>
     (await withTransactions(steps, stepsMin)).map(({ group }) => group);
   assert.deepEqual(await transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
-  assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB))), [...Array(32).fill(0), 32]);
+  assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB - 1024))), [...Array(32).fill(0), 32]);
   const [file, gone, idle] = [stepOf(1), stepOf(0, { change: { kind: "DELETE" } }), stepOf(1, { change: undefined })];
   const later = { ...file, round: 1 };
   assert.deepEqual(await transactionsOf([idle, idle, gone, gone, file, file, later]), [
@@ -49,6 +49,23 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
     paths.toSorted(),
   );
   assert.deepEqual(await withTransactions(named, 5), named);
+});
+
+test("a bulk transaction ends at 8,000 steps and at 256 MiB, and its parts end with it", async () => {
+  const firstsOf = async (steps: readonly Step[]) => {
+    const arranged = await withTransactions(steps, 2, true);
+    return (["group", "part"] as const).map((field) => [...new Set(arranged.map((step) => step[field]))]);
+  };
+  const thousands = Array.from({ length: 9 }, (_, at) => 1_000 * at);
+  assert.deepEqual(await firstsOf(Array(8_002).fill(stepOf(0))), [[0, 8_000], thousands]);
+  const [groups, parts] = await firstsOf([stepOf(17 * MIB), ...Array(27).fill(stepOf(10 * MIB))]);
+  assert.deepEqual(
+    [groups, parts?.slice(-4)],
+    [
+      [0, 25, undefined],
+      [21, 24, 25, undefined],
+    ],
+  );
 });
 
 /** A tree whose files held their own names at `point`, and hold "new" now. */
@@ -126,6 +143,40 @@ test("a file that is in the way or has changed since the plan costs no other fil
     changed,
   );
   assert.equal(await operationsOf(client, names.slice(22)), 1);
+});
+
+test("a watcher and the audit trail get each path of a bulk transaction", async (t) => {
+  const { client, names, request, at } = await spoiledTree(t, 1_100, { watchBufferMax: 10, audit: "on" });
+  rmSync(at("top"), { recursive: true });
+  const events = client.watch("top", { recursive: true });
+  await events.next();
+  await run(client, request);
+  assert.equal(await operationsOf(client, names), 1);
+  const heard: string[] = [];
+  for await (const { event } of events) {
+    assert.notEqual(event.case, "gap");
+    if (event.case === "change" && event.value.revision?.kind === RevisionKind.RESTORE)
+      heard.push(event.value.revision.path);
+    if (heard.length === names.length) break;
+  }
+  assert.deepEqual(heard.sort(), names.toSorted());
+  for (const name of [names[0], names[1_099]] as string[])
+    await until(async () => {
+      const { events } = await client.call(AdminService.method.listAuditEvents, { path: name });
+      return events.some(({ method, paths }) => method.endsWith("StartRestore") && paths.includes(name));
+    });
+});
+
+test("a bulk transaction that is refused for one file goes on by its parts", async (t) => {
+  const { client, names, request, at, isBack } = await spoiledTree(t, 1_100);
+  const plan = await run(client, { ...request, dryRun: true });
+  writeFileSync(at(names[3] as string), "later");
+  const { lines } = await run(client, planOf(plan.id));
+  assert.deepEqual(lines, names.map((name, number) => `${number === 3 ? "LEFT" : "RESTORED"} ${name}`).sort());
+  assert.deepEqual(
+    [names.filter(isBack), await operationsOf(client, names.toSpliced(3, 1))],
+    [names.toSpliced(3, 1), 2],
+  );
 });
 
 test("files beside writers go back one by one, and an undo leases no path but its own", async (t) => {

@@ -19,6 +19,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
+import { threadVolumes } from "../../services/volume/thread.js";
 import type { Volume } from "../../services/volume/volume.js";
 import type { Observer } from "../../services/write/pipeline/pipeline.js";
 import { Cleanup } from "./cleanup.js";
@@ -50,6 +51,8 @@ export interface CoreOptions {
   readonly tamper?: Tamper;
   /** Leaves the volume as a replica has it, with the lane on its thread. No call can be replaced then. */
   readonly isUnwrapped?: true;
+  /** Lets jobs run on the volume's threads, as in a replica. `tamper` does not see their calls. */
+  readonly hasThread?: true;
   /** The boot id that the core sees instead of the host's. */
   readonly bootId?: string;
   /** How long an incarnation must be silent before it counts as dead. */
@@ -107,6 +110,8 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
   const log = (error: unknown): unknown => logged.push(error);
   const real = await PosixVolume.open(root, config.volumeKind === "network" ? "network" : "local", leave);
   const volume = options.isUnwrapped ? real : tampered(real, options.tamper ?? {}, options.bootId);
+  const onThread = options.hasThread && threadVolumes.get(real);
+  if (onThread) threadVolumes.set(volume, onThread);
   const { volumeId } = await openFormat(volume, options.format);
   const limits = { ...config, commandTimeoutMs: 5000 };
   const index = new Index(options.indexUrl ?? redisUrl, volumeId, limits, log);

@@ -47,7 +47,7 @@ export function chosen(usual = "all"): readonly Stop[] {
 }
 
 /** Returns a function that takes the lines of `counting`, and is true for the one call before which `stop` lies. */
-export function watchFor({ calls }: Stop): (line: string) => boolean {
+export function watchFor({ calls }: Pick<Stop, "calls">): (line: string) => boolean {
   let seen = 0;
   return (line) => calls[seen]?.test(line) === true && ++seen === calls.length;
 }

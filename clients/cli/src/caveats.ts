@@ -1,4 +1,5 @@
 /** What people must hear of a result, whichever command prints it. Programs find the same in its document. */
+import { shownName } from "./names.js";
 import { unsteadyLines } from "./unsteady.js";
 
 export interface Caveats {
@@ -6,6 +7,7 @@ export interface Caveats {
   readonly filesUnsteady?: number;
   readonly hardLinksNotKept?: number;
   readonly directoryTimesNotKept?: number;
+  readonly undatedPaths?: readonly string[];
   readonly limitedByOlderReplica?: boolean;
   readonly revision?: number | { readonly path: string; readonly unsteady?: boolean } | null;
 }
@@ -15,6 +17,8 @@ const LIMITED =
 
 export function caveatsOf(document: Caveats): string[] {
   const { ownersNotKept, filesUnsteady, hardLinksNotKept, directoryTimesNotKept, revision } = document;
+  const undated = (document.undatedPaths ?? []).map((path) => shownName(path));
+  if (undated.length > 0 && undated.length < (directoryTimesNotKept ?? 0)) undated.push("…");
   const line = (count: number | undefined, one: string, several: string, rest: string): string[] =>
     count ? [`safefile: ${count} ${count === 1 ? one : several} ${rest}`] : [];
   return [
@@ -40,7 +44,7 @@ export function caveatsOf(document: Caveats): string[] {
       directoryTimesNotKept,
       "directory did not get its time:",
       "directories did not get their times:",
-      "only the owner of a directory, or root, can set that",
+      `only the owner of a directory, or root, can set that${undated.length > 0 ? ` (${undated.join(", ")})` : ""}`,
     ),
     ...(document.limitedByOlderReplica ? [LIMITED] : []),
     ...(typeof revision === "object" && revision?.unsteady ? unsteadyLines([revision.path]) : []),

@@ -8,7 +8,7 @@ import { msOf } from "./shown.js";
 export async function followJob(
   context: CommandContext,
   restoreId: string,
-  { label, cursor = "" }: { readonly label: string; readonly cursor?: string },
+  { label, ...options }: { readonly label: string; readonly cursor?: string; readonly notableOnly?: boolean },
   onItem: (item: RestoreItem, cursor: string) => Promise<void>,
 ): Promise<RestoreProgress> {
   const { client, output, signal } = context;
@@ -16,7 +16,7 @@ export async function followJob(
   const again = `watch it again with ${output.proposal`watch-restore ${restoreId}`}, or stop it with ${output.proposal`cancel-restore ${restoreId}`}`;
   let last: RestoreProgress | undefined;
   try {
-    for await (const { event, cursor: seen } of client.watchRestore(restoreId, { cursor, signal })) {
+    for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
       last = event.value;

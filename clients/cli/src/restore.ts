@@ -97,7 +97,8 @@ export async function watchRestore(
   const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "" } = flags;
   const [notes, failures] = [new Reasons(), new Reasons()];
   let named = 0n;
-  const last = await followJob(context, restoreId, { label: "restore", cursor }, async (item, seen) => {
+  const notableOnly = !dryRun && !output.json;
+  const last = await followJob(context, restoreId, { label: "restore", cursor, notableOnly }, async (item, seen) => {
     const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
     const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
     await output.item(
@@ -124,6 +125,14 @@ export async function watchRestore(
   }
   if (last.filesTotal === 0n) throw new CliError(NOTHING, EXIT.notFound);
   if (last.filesLeft > 0n) throw new CliError(leftSentence(Number(last.filesLeft)), EXIT.partial);
+  checkHardLinks(last);
+}
+
+/** Throws if a hard link has come back as a copy. Unlike an owner or a directory's time, a link needs no root. */
+export function checkHardLinks({ hardLinksNotKept }: RestoreProgress): void {
+  if (hardLinksNotKept === 0n) return;
+  const what = `All contents are back, but ${count(Number(hardLinksNotKept), "name")} of ${hardLinksNotKept === 1n ? "a file with hard links is a copy" : "files with hard links are copies"}`;
+  throw new CliError(`${what}. Remove the cause, then restore the names together to link them.`, EXIT.partial);
 }
 
 /** False when the replica does not tell: an older one cannot, and the watch reports any other failure. */

@@ -149,17 +149,27 @@ export function progressDocument(progress: RestoreProgress) {
     filesDeleted: Number(progress.filesDeleted),
     filesFailed: Number(progress.filesFailed),
     filesLeft: Number(progress.filesLeft),
-    ...ownersDocument(progress),
     ...(progress.timesNotKept > 0n && { timesNotKept: Number(progress.timesNotKept) }),
     ...(progress.filesExtra > 0n && { filesExtra: Number(progress.filesExtra), extraPaths: progress.extraPaths }),
     ...(progress.pointNote && { pointNote: progress.pointNote }),
-    ...(progress.filesUnsteady > 0n && { filesUnsteady: Number(progress.filesUnsteady) }),
-    ...(progress.hardLinksNotKept > 0n && { hardLinksNotKept: Number(progress.hardLinksNotKept) }),
-    ...(progress.directoryTimesNotKept > 0n && { directoryTimesNotKept: Number(progress.directoryTimesNotKept) }),
+    ...caveatsDocument(progress),
     bytesTotal: Number(progress.bytesTotal),
     bytesDone: Number(progress.bytesDone),
     currentPath: progress.currentPath,
     counting: progress.counting,
+  };
+}
+
+/** What a restore or an undo could not keep. */
+export function caveatsDocument(progress: RestoreProgress) {
+  return {
+    ...ownersDocument(progress),
+    ...(progress.filesUnsteady > 0n && { filesUnsteady: Number(progress.filesUnsteady) }),
+    ...(progress.hardLinksNotKept > 0n && { hardLinksNotKept: Number(progress.hardLinksNotKept) }),
+    ...(progress.directoryTimesNotKept > 0n && {
+      directoryTimesNotKept: Number(progress.directoryTimesNotKept),
+      undatedPaths: progress.undatedPaths,
+    }),
   };
 }
 

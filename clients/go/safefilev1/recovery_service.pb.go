@@ -1913,8 +1913,10 @@ type RestoreProgress struct {
 	HardLinksNotKept int64 `protobuf:"varint,41,opt,name=hard_links_not_kept,json=hardLinksNotKept,proto3" json:"hard_links_not_kept,omitempty"`
 	// How many directories lack the time that they should get, because they belong to another user than the service's.
 	DirectoryTimesNotKept int64 `protobuf:"varint,42,opt,name=directory_times_not_kept,json=directoryTimesNotKept,proto3" json:"directory_times_not_kept,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// Up to three of those.
+	UndatedPaths  []string `protobuf:"bytes,43,rep,name=undated_paths,json=undatedPaths,proto3" json:"undated_paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
@@ -2113,6 +2115,13 @@ func (x *RestoreProgress) GetDirectoryTimesNotKept() int64 {
 		return x.DirectoryTimesNotKept
 	}
 	return 0
+}
+
+func (x *RestoreProgress) GetUndatedPaths() []string {
+	if x != nil {
+		return x.UndatedPaths
+	}
+	return nil
 }
 
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
@@ -2596,7 +2605,10 @@ type WatchRestoreRequest struct {
 	// The id of the restore.
 	RestoreId string `protobuf:"bytes,1,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
 	// The `cursor` of the last event received: the watch continues after it. Empty begins with the first item.
-	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Sends only the items that have an `error` or a `note`; the progress still counts all. A replica up to version 0.3.0
+	// sends all items.
+	NotableOnly   bool `protobuf:"varint,3,opt,name=notable_only,json=notableOnly,proto3" json:"notable_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2643,6 +2655,13 @@ func (x *WatchRestoreRequest) GetCursor() string {
 		return x.Cursor
 	}
 	return ""
+}
+
+func (x *WatchRestoreRequest) GetNotableOnly() bool {
+	if x != nil {
+		return x.NotableOnly
+	}
+	return false
 }
 
 // One event of a restore.
@@ -6052,7 +6071,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xb7\a\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xdc\a\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6086,7 +6105,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"point_note\x18! \x01(\tR\tpointNote\x12%\n" +
 	"\x0efiles_unsteady\x18( \x01(\x03R\rfilesUnsteady\x12-\n" +
 	"\x13hard_links_not_kept\x18) \x01(\x03R\x10hardLinksNotKept\x127\n" +
-	"\x18directory_times_not_kept\x18* \x01(\x03R\x15directoryTimesNotKept\"\xbe\x02\n" +
+	"\x18directory_times_not_kept\x18* \x01(\x03R\x15directoryTimesNotKept\x12#\n" +
+	"\rundated_paths\x18+ \x03(\tR\fundatedPaths\"\xbe\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -6127,11 +6147,12 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\"p\n" +
 	"\x14ListRestoresResponse\x120\n" +
 	"\brestores\x18\x01 \x03(\v2\x14.safefile.v1.RestoreR\brestores\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"L\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"o\n" +
 	"\x13WatchRestoreRequest\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\tR\x06cursor\"\xa3\x01\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12!\n" +
+	"\fnotable_only\x18\x03 \x01(\bR\vnotableOnly\"\xa3\x01\n" +
 	"\x14WatchRestoreResponse\x12\x16\n" +
 	"\x06cursor\x18\x01 \x01(\tR\x06cursor\x12:\n" +
 	"\bprogress\x18\x02 \x01(\v2\x1c.safefile.v1.RestoreProgressH\x00R\bprogress\x12.\n" +

@@ -32,7 +32,7 @@ import {
   restoreRequest,
   type UndoChanges,
   type UndoOptions,
-  type WatchOptions,
+  type WatchRestoreOptions,
   watchRestore,
 } from "./restore.js";
 
@@ -221,7 +221,7 @@ export abstract class HistoryCalls {
   }
 
   /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
-  watchRestore(restoreId: string, options: WatchOptions = {}): AsyncGenerator<v1.WatchRestoreResponse> {
+  watchRestore(restoreId: string, options: WatchRestoreOptions = {}): AsyncGenerator<v1.WatchRestoreResponse> {
     return watchRestore(this.calling(options).channel, restoreId, options);
   }
 

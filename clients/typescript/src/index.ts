@@ -71,6 +71,7 @@ export type {
   UndoChanges,
   UndoOptions,
   WatchOptions,
+  WatchRestoreOptions,
 } from "./restore.js";
 export type { RetryPolicy } from "./retry.js";
 export type { RevisionsOptions } from "./revision-pages.js";

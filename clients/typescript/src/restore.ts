@@ -51,6 +51,11 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
   readonly cursor?: string;
 }
 
+export interface WatchRestoreOptions extends WatchOptions {
+  /** Asks only for the items that have an error or a note. A replica up to version 0.3.0 sends all. */
+  readonly notableOnly?: boolean;
+}
+
 /** The changes to take back. With `lastOnly`, only the newest such change of each path. */
 export type UndoChanges =
   | { readonly restoreId: string }
@@ -108,9 +113,9 @@ export function restoreRequest(
 export function watchRestore(
   channel: Channel,
   restoreId: string,
-  { cursor: from = "", signal }: WatchOptions,
+  { cursor: from = "", notableOnly = false, signal }: WatchRestoreOptions,
 ): AsyncGenerator<WatchRestoreResponse> {
-  const request = (cursor: string) => ({ restoreId, cursor });
+  const request = (cursor: string) => ({ restoreId, cursor, notableOnly });
   const positionOf = (event: WatchRestoreResponse) => event.cursor;
   return follow(channel, { method: RecoveryService.method.watchRestore, from, request, positionOf }, signal);
 }

@@ -51,6 +51,7 @@ export const toProgress = (progress: RestoreProgress, rights: Rights): v1.Restor
     filesUnsteady: BigInt(progress.filesUnsteady ?? 0),
     hardLinksNotKept: BigInt(progress.hardLinksNotKept ?? 0),
     directoryTimesNotKept: BigInt(progress.directoryTimesNotKept ?? 0),
+    undatedPaths: progress.undatedPaths?.filter((path) => rights.mayRead(path)) ?? [],
     bytesTotal: BigInt(progress.bytesTotal),
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",

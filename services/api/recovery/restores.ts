@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { RestoreSchema, type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
+import { yieldIfDue } from "../../model/event-loop.js";
 import { hasEnded, type JobLogEntry } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -9,7 +10,8 @@ import type { Services } from "../grpc/services.js";
 import { followedBy, jobPage } from "../jobs.js";
 import { toItem, toProgress, toRestore } from "./messages.js";
 
-/** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place. */
+/** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place.
+ * An entry has fewer items: one bulk transaction, and the steps that were not logged before it. */
 const PLACES = 10_000;
 
 /** The RPCs about restores that have been started. */
@@ -27,7 +29,7 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
     return { restores: page, nextPageToken };
   },
 
-  async *watchRestore({ restoreId, cursor }, context) {
+  async *watchRestore({ restoreId, cursor, notableOnly }, context) {
     if (!/^[0-9]{0,15}$/.test(cursor)) refuse("cursor", "must come from an earlier event");
     const { rights } = context;
     const { job, status } = await restores.find(restoreId, followedBy(context));
@@ -37,7 +39,10 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
     if (hasEnded(status) && from > status.entry && !status.error)
       refuse("cursor", "must come from an event of this restore");
     for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
-      yield* eventsOf(entry, rights).filter((event) => Number(event.cursor) > after);
+      for (const event of eventsOf(entry, rights, notableOnly)) {
+        if (Number(event.cursor) > after) yield event;
+        await yieldIfDue();
+      }
   },
 
   async cancelRestore({ restoreId }, context) {
@@ -50,13 +55,15 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
   },
 });
 
-function eventsOf({ status, items }: JobLogEntry, rights: Rights): WatchRestoreResponse[] {
+function* eventsOf(
+  { status, items }: JobLogEntry,
+  rights: Rights,
+  notableOnly: boolean,
+): Generator<WatchRestoreResponse> {
   const at = (place: number, event: WatchRestoreResponse["event"]) =>
     create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
-  return [
-    ...items.flatMap((item, place) =>
-      rights.mayRead(item.path) ? at(place, { case: "item", value: toItem(item, rights) }) : [],
-    ),
-    at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) }),
-  ];
+  for (const [place, item] of items.entries())
+    if ((!notableOnly || item.error || item.note) && rights.mayRead(item.path))
+      yield at(place, { case: "item", value: toItem(item, rights) });
+  yield at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) });
 }

@@ -30,6 +30,7 @@ export const clientOf = (address: string): SafefileClient =>
 
 export interface Served extends AsyncDisposable {
   readonly client: SafefileClient;
+  readonly address: string;
   /** The warnings and errors that the replica has logged. */
   readonly logged: string[];
 }
@@ -63,7 +64,7 @@ export class Site {
       await replica.stop();
       assert.deepEqual(left, [], "the replica gave up");
     };
-    return { client, logged, [Symbol.asyncDispose]: stop };
+    return { client, address, logged, [Symbol.asyncDispose]: stop };
   }
 
   repair(dryRun = false): Promise<Report> {

@@ -34,8 +34,10 @@ export class Job {
     return this.counts.restored + this.counts.deleted;
   }
 
+  private hasAllLinks = true;
+
   get isComplete(): boolean {
-    return this.counts.left + this.counts.failed === 0;
+    return this.counts.left + this.counts.failed === 0 && this.hasAllLinks;
   }
 
   /** Does what this plan lists and no more. The service leaves a path alone that has changed since. */
@@ -95,6 +97,7 @@ export class Job {
     await checkComplete(context, id, last);
     // The service sends no item for a failure at a path that the caller may not read.
     counts.failed = Number(last.filesFailed);
+    this.hasAllLinks = last.hardLinksNotKept === 0n;
     return this;
   }
 }

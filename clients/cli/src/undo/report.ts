@@ -4,13 +4,15 @@ import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import type { Output } from "../output.js";
 import { Reasons } from "../reasons.js";
-import { HIDDEN, remarksOn } from "../restore.js";
+import { checkHardLinks, HIDDEN, remarksOn } from "../restore.js";
+import { caveatsDocument } from "../shown.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */
 export class Report {
   readonly #counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
   /** What is not taken back is printed last, where people see it. */
   readonly #open: { path: string; action: "left" | "failed"; reason: string }[] = [];
+  readonly #notes = new Reasons();
 
   constructor(
     private readonly output: Output,
@@ -23,6 +25,7 @@ export class Report {
     else if (action === RestoreAction.LEFT) this.#open.push({ path, action: "left", reason: note });
     else if (action === RestoreAction.FAILED) this.#open.push({ path, action: "failed", reason: error?.message ?? "" });
     else if (action === RestoreAction.DELETED) await this.#done(item, "deleted", "delete");
+    if (action === RestoreAction.RESTORED && note) this.#notes.add(path, shownName(note));
   }
 
   #done(item: RestoreItem, action: "restored" | "deleted", verb: string): Promise<void> {
@@ -46,6 +49,7 @@ export class Report {
       await this.output.item({ event: "item", path, action, reason });
     }
     if (!this.output.json) await this.output.item({}, ...reasons.left.lines, ...reasons.failed.lines);
+    for (const line of this.#notes.lines) this.output.note(line);
     // The service counts a failure at a path that the caller may not read, and sends no item for it.
     if (last.filesFailed > this.#counts.failed) this.output.note(`safefile: ${HIDDEN}`);
     this.#counts.failed = Math.max(this.#counts.failed, Number(last.filesFailed));
@@ -58,7 +62,14 @@ export class Report {
       ? `${this.output.proposal`undo --restore ${undoId}`} takes this back`
       : "nothing was changed";
     await this.output.item(
-      { event: "end", undoId: hasChanged ? undoId : null, restoreId: undoId, dryRun: this.isDryRun, ...this.#counts },
+      {
+        event: "end",
+        undoId: hasChanged ? undoId : null,
+        restoreId: undoId,
+        dryRun: this.isDryRun,
+        ...this.#counts,
+        ...caveatsDocument(last),
+      },
       `${this.isDryRun ? "dry run: " : ""}${restored} restored, ${deleted} deleted, ${left} left, ${failed} failed; ${then}`,
     );
     for (const line of remarksOn(last, this.isDryRun)) this.output.note(`safefile: ${line}`);
@@ -66,7 +77,7 @@ export class Report {
       this.output.note(`${this.output.proposal`apply-plan ${undoId}`} does exactly this`);
     if (failed > 0)
       throw new CliError(`${count(failed, "path")} failed. Remove the cause, then run the command again.`);
-    if (left === 0) return;
+    if (left === 0) return checkHardLinks(last);
     const advice = "`safefile log PATH` shows them, and `safefile rollback` goes back regardless.";
     throw new CliError(`Changes stay in ${count(left, "path")}. ${advice}`, EXIT.partial);
   }

@@ -339,7 +339,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -364,6 +364,7 @@ class RestoreProgress(_message.Message):
     FILES_UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     HARD_LINKS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_TIMES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
+    UNDATED_PATHS_FIELD_NUMBER: _ClassVar[int]
     state: RestoreState
     files_total: int
     files_done: int
@@ -388,7 +389,8 @@ class RestoreProgress(_message.Message):
     files_unsteady: int
     hard_links_not_kept: int
     directory_times_not_kept: int
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ...) -> None: ...
+    undated_paths: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
     __slots__ = ("path", "action", "revision", "source_revision", "size_bytes", "error", "type", "note", "unsteady")
@@ -471,12 +473,14 @@ class ListRestoresResponse(_message.Message):
     def __init__(self, restores: _Optional[_Iterable[_Union[Restore, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class WatchRestoreRequest(_message.Message):
-    __slots__ = ("restore_id", "cursor")
+    __slots__ = ("restore_id", "cursor", "notable_only")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
+    NOTABLE_ONLY_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     cursor: str
-    def __init__(self, restore_id: _Optional[str] = ..., cursor: _Optional[str] = ...) -> None: ...
+    notable_only: bool
+    def __init__(self, restore_id: _Optional[str] = ..., cursor: _Optional[str] = ..., notable_only: _Optional[bool] = ...) -> None: ...
 
 class WatchRestoreResponse(_message.Message):
     __slots__ = ("cursor", "progress", "item")

@@ -4286,6 +4286,9 @@ pub struct RestoreProgress {
     /// How many directories lack the time that they should get, because they belong to another user than the service's.
     #[prost(int64, tag="42")]
     pub directory_times_not_kept: i64,
+    /// Up to three of those.
+    #[prost(string, repeated, tag="43")]
+    pub undated_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4405,6 +4408,10 @@ pub struct WatchRestoreRequest {
     /// The `cursor` of the last event received: the watch continues after it. Empty begins with the first item.
     #[prost(string, tag="2")]
     pub cursor: ::prost::alloc::string::String,
+    /// Sends only the items that have an `error` or a `note`; the progress still counts all. A replica up to version 0.3.0
+    /// sends all items.
+    #[prost(bool, tag="3")]
+    pub notable_only: bool,
 }
 /// One event of a restore.
 #[derive(Clone, PartialEq, ::prost::Message)]

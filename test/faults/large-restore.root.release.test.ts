@@ -1,0 +1,78 @@
+/** Kills and power cuts at each step of a bulk restore. test/restore/course.ts has its size and its steps. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdir } from "node:fs/promises";
+import path from "node:path";
+import { test } from "node:test";
+import { STOPS, startLife } from "../restore/course.js";
+import type { Order } from "../restore/victim.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { tempVolume } from "../support/volume.js";
+import { flush } from "../support/world.js";
+import { counting } from "../trees/counting.js";
+import { watchFor } from "../trees/stops.js";
+import { type Cut, Disk, type FileSystem, whyNoDisk } from "./disk.js";
+
+const FILE_SYSTEMS = (process.env.SAFEFILE_TEST_FILE_SYSTEMS ?? "ext4").split(",") as FileSystem[];
+const VICTIM = path.join(import.meta.dirname, "../restore/victim.js");
+const timeout = 3_600_000;
+
+function live(order: Order): Promise<{ asOfMs: number; backCount: number; isKilled: boolean }> {
+  return new Promise((resolve, reject) =>
+    execFile(process.execPath, [VICTIM, JSON.stringify(order)], (error, said) =>
+      error && error.signal !== "SIGKILL" ? reject(error) : resolve({ ...JSON.parse(said), isKilled: Boolean(error) }),
+    ),
+  );
+}
+
+test("I5, I16: after a kill at each step, the next replica restores each file once", { timeout }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const [root, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
+  let asOfMs: number | undefined;
+  for (let lives = 0; lives <= STOPS.length; lives++) {
+    await flush(redis);
+    const life = await live({ root, redisUrl: redis.url, asOfMs, lives });
+    assert.equal(life.isKilled, lives < STOPS.length, `the step ${STOPS[lives]?.name} did not come`);
+    if (lives > 0) t.diagnostic(`killed at ${STOPS[lives - 1]?.name}: ${life.backCount} files were back`);
+    asOfMs = life.asOfMs;
+  }
+});
+
+// One restore serves all cuts: it waits at each step while its disk is copied.
+for (const fileSystem of FILE_SYSTEMS)
+  test(`I1, I16: so does it after a power cut on ${fileSystem}`, {
+    skip: whyNoDisk(fileSystem) ?? false,
+    timeout,
+  }, async (t) => {
+    const disk = Disk.make(Cleanup.of(t), fileSystem);
+    const [root, redis] = [path.join(disk.live, "volume"), await startRedis({ cleanup: Cleanup.of(t) })];
+    await mkdir(root);
+    const cuts = new Map<string, Cut>();
+    let watched: { name: string; isStop: (line: string) => boolean }[] = [];
+    const tamper = counting((line) => {
+      for (const { name, isStop } of watched) if (isStop(line)) cuts.set(name, disk.cut());
+    });
+    const first = await startLife(root, redis.url, { tamper });
+    try {
+      const asOfMs = await first.prepare();
+      await first.lose();
+      watched = STOPS.map((stop) => ({ name: stop.name, isStop: watchFor(stop) }));
+      await first.restore(asOfMs);
+      cuts.set("answer", disk.cut());
+    } finally {
+      await first.close();
+    }
+    assert.deepEqual([...cuts.keys()], [...STOPS.map(({ name }) => name), "answer"]);
+    for (const [name, cut] of cuts) {
+      const cleanup = new Cleanup();
+      try {
+        await flush(redis);
+        const next = await startLife(path.join(cut.mount(cleanup), "volume"), redis.url, { bootId: "another" });
+        cleanup.defer(() => next.close());
+        t.diagnostic(`cut at ${name}: ${await next.finish(1)} files were back`);
+      } finally {
+        await cleanup.end();
+      }
+    }
+  });
