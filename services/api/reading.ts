@@ -6,7 +6,7 @@ import { awaitMemory } from "../access/call-memory.js";
 import { OWN_WORK } from "../access/shares.js";
 import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
 import { sameBytes } from "../model/content.js";
-import type { FileInfo } from "../model/file-info.js";
+import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { spelled } from "../model/spelling.js";
 import { spend } from "../model/spent-buffers.js";
@@ -112,8 +112,8 @@ export class Reading {
     }
   }
 
-  async *revision(range: Range, revision: number): AsyncGenerator<DownloadMessage> {
-    const info = await this.revisions.find(range.path, revision);
+  async *revision(range: Range, revision: number | RevisionInfo): AsyncGenerator<DownloadMessage> {
+    const info = typeof revision === "number" ? await this.revisions.find(range.path, revision) : revision;
     const content = info.content;
     if (!content) refuse("revision", `${info.revision} is a delete and has no content`);
     if (content.link)

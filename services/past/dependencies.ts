@@ -11,6 +11,7 @@ import type { ManagedPaths } from "./managed-paths.js";
 /** What is needed to tell what a path held at a point. */
 export interface PastParts {
   readonly volume: Volume;
+  readonly archive: Archive;
   readonly files: Files;
   readonly listing: Listing;
   readonly revisions: Revisions;
@@ -20,7 +21,6 @@ export interface PastParts {
 
 /** What reads of the past work with. */
 export interface PastDependencies extends PastParts {
-  readonly archive: Archive;
   readonly journals: Journals;
   readonly store: Store;
 }

@@ -23,6 +23,7 @@ export class FoundDirectories {
 
   /** What is at each path. One look at a lost directory answers for all files in it. */
   async entriesAt(paths: readonly FilePath[]): Promise<Map<FilePath, FileInfo | undefined>> {
+    if (paths.length === 0) return new Map();
     const byParent = [...Map.groupBy(paths, parentOf)];
     const found = await allOf(byParent.map(([parent]) => this.isThere(parent)));
     const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));

@@ -1,5 +1,6 @@
-import type { RevisionInfo } from "../model/file-info.js";
+import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { storedHardLinkId } from "../model/hard-link.js";
+import type { FilePath } from "../model/path.js";
 import type { StoredRights } from "./stored-rights.js";
 
 /** The revision to restore, without its record and content: those of all files would not fit into memory (I14). */
@@ -62,6 +63,20 @@ export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefin
     ...(info.content.hardLink !== undefined && { hardLinkId: storedHardLinkId(info.content, mtimeNs) }),
   };
 }
+
+/** What a live entry has of a source. */
+export const plainOf = ({ path, revision, sizeBytes, mode, mtimeNs, sha256, link, hardLinkId, isUnsteady }: FileInfo) => ({
+  type: "file" as const,
+  path: path as FilePath,
+  revision,
+  sizeBytes,
+  mode,
+  mtimeNs,
+  sha256: sha256 && new Uint8Array(sha256),
+  ...asLink(link),
+  ...(hardLinkId && { hardLinkId }),
+  ...(isUnsteady && { isUnsteady }),
+});
 
 /** What the path held from this revision on. A change keeps what it finds as a revision, so this is also what the next one found. */
 export function heldFrom(info: RevisionInfo): Held {

@@ -5,7 +5,7 @@ import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import { type FilePath, isReserved, needsExactTrees } from "../model/path.js";
 import { changeOf } from "../model/record.js";
-import { isCaptured } from "../model/snapshot.js";
+import { isCaptured, isWhole } from "../model/snapshot.js";
 import { isLeftOut } from "../read/query/listing.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import type { LastCapture } from "../read/query/point-captures.js";
@@ -18,12 +18,14 @@ import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
 import type { PastParts } from "./dependencies.js";
 import { directoryThen } from "./directory-then.js";
+import { doubtOf } from "./doubt.js";
 import { FoundDirectories } from "./found-directories.js";
-import { asLink, fileOf, type Held, NOTHING, type SourceRevision } from "./held.js";
+import { fileOf, type Held, NOTHING, plainOf, type SourceRevision } from "./held.js";
 import { isWholeAt, leftOutIn, uncapturedAt } from "./lacking.js";
 import { stampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import { recentPast } from "./recent-past.js";
+import { SnapshotStates, type States, thenIn } from "./snapshot-states.js";
 import { storedRights } from "./stored-rights.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
@@ -31,11 +33,11 @@ export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
 const UNREADABLE = "is a directory that the service may not list, so its entries are not known";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
-const BACKDATED =
-  "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
 
 /** A snapshot, or the last complete capture before a point. */
 type Whole = Lacking | LastCapture;
+
+type Takes = (path: FilePath) => Promise<boolean>;
 
 export interface PastPath {
   readonly path: FilePath;
@@ -99,28 +101,24 @@ export class PastTree {
     const selects = async (path: string) => (await globs.selects(path)) && (!kept || (await kept.selects(path)));
     const enters = async (path: string) =>
       !(await globs.excludesAllBelow(path)) && !(await kept?.excludesAllBelow(path));
-    const lists =
-      isWholeAt(this.point) && !this.isInPlace ? [] : [this.livePaths(scope.path, selects, enters, unnamed)];
-    const managed = this.point && this.parts.managed.within(scope.path);
-    // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
-    if (managed) lists.splice(this.isInPlace ? 0 : 1, 0, managed);
+    const needsWalk = this.isInPlace || !isWholeAt(this.point);
     const seen = new Set<FilePath>();
     /** What the capture has left out is reported, also if nothing is there any more. */
     const unmet = new Set(this.leftOut);
-    const selected = async function* (list: AsyncIterable<FilePath>) {
-      for await (const path of list) {
-        if (seen.has(path)) continue;
-        onPath?.();
-        if (!(await selects(path))) continue;
-        unmet.delete(path);
-        if (list === lists[0] && lists.length > 1) seen.add(path);
-        yield path;
-      }
+    const takes = async (path: FilePath, isFirst: boolean): Promise<boolean> => {
+      if (seen.has(path)) return false;
+      onPath?.();
+      if (!(await selects(path))) return false;
+      unmet.delete(path);
+      if (isFirst && this.point) seen.add(path);
+      return true;
     };
-    for (const list of lists)
-      yield* mapBatches(batchesOf(selected(list), BATCH), (paths) =>
-        this.of(paths, this.isInPlace && list === managed),
-      );
+    const walk = (isFirst: boolean) =>
+      this.ofAll(this.livePaths(scope.path, selects, enters, unnamed), (path) => takes(path, isFirst), false);
+    // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
+    if (needsWalk && !this.isInPlace) yield* walk(true);
+    if (this.point) yield* this.managed(scope.path, (path) => takes(path, this.isInPlace));
+    if (this.isInPlace) yield* walk(false);
     for (const { path } of unnamed) unmet.delete(path);
     for (const path of unmet)
       if (await selects(path))
@@ -130,6 +128,21 @@ export class PastTree {
           live: undefined,
         });
     yield* batchesOf(unnamed, BATCH);
+  }
+
+  /** The paths of `tree` that have revisions. A whole snapshot has no other than those of the head tables. */
+  private async *managed(tree: FilePath | "", takes: Takes): AsyncGenerator<PastPath[]> {
+    const { snapshot, parts } = this;
+    if (!snapshot || !isWhole(snapshot)) return yield* this.ofAll(parts.managed.within(tree), takes, this.isInPlace);
+    for await (const window of new SnapshotStates(parts.archive, snapshot).within(tree, takes))
+      yield* mapBatches(batchesOf(window.keys(), BATCH), (paths) => this.of(paths, this.isInPlace, window));
+  }
+
+  private ofAll(list: AsyncIterable<FilePath>, takes: Takes, isHistoryFirst: boolean): AsyncGenerator<PastPath[]> {
+    const taken = async function* () {
+      for await (const path of list) if (await takes(path)) yield path;
+    };
+    return mapBatches(batchesOf(taken(), BATCH), (paths) => this.of(paths, isHistoryFirst));
   }
 
   /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */
@@ -175,9 +188,10 @@ export class PastTree {
    * Without a lease the files are looked at first: if a change replaces one meanwhile, the history then has both. The
    * other order is faster, because the looks find their records in the cache.
    */
-  async of(paths: readonly FilePath[], isHistoryFirst: boolean): Promise<PastPath[]> {
-    const early = isHistoryFirst ? await this.recent(paths) : undefined;
-    const wholes = new Map(await allOf(paths.map(async (path) => [path, await this.wholeOf(path)] as const)));
+  async of(paths: readonly FilePath[], isHistoryFirst: boolean, packed?: States): Promise<PastPath[]> {
+    const early = isHistoryFirst ? await this.recent(paths, packed) : undefined;
+    const wholes = new Map<FilePath, Whole | undefined>();
+    for (const path of paths) wholes.set(path, this.snapshot ?? (await this.wholeOf(path)));
     const hasCaptured = (path: FilePath, whole = wholes.get(path)): boolean => !!whole && this.hasSeen(whole, path);
     // What was captured can be read whatever has become of the live tree, even if the service is locked out.
     const needsLive = (path: FilePath): boolean => this.isInPlace || !hasCaptured(path);
@@ -187,7 +201,8 @@ export class PastTree {
       live && hasContent(live.type)
         ? live.revision > 0 || live.externallyChanged
         : !live || isHistoryFirst || !this.isInPlace;
-    const thens = early ?? (await this.recent(paths.filter((path) => needsHistory(lives?.get(path)))));
+    const asked = paths.filter((path) => needsHistory(lives?.get(path)));
+    const thens = early ?? (await this.recent(asked, packed));
     const answer = async (path: FilePath): Promise<PastPath> => {
       try {
         const live = needsLive(path) ? (lives ?? (await this.directories.entriesAt([path]))).get(path) : undefined;
@@ -227,10 +242,15 @@ export class PastTree {
   }
 
   /** After a failure each path goes back by itself, so that damage fails only the files that it concerns. */
-  private async recent(paths: readonly FilePath[]): Promise<Map<FilePath, Then | undefined>> {
-    const { point, parts } = this;
-    const thens = point && paths.length > 0 ? await recentPast(parts.revisions, paths, point).catch(() => []) : [];
-    return new Map(paths.map((path, at) => [path, thens[at]]));
+  private async recent(paths: readonly FilePath[], packed?: States): Promise<Map<FilePath, Then | undefined>> {
+    const { point, parts, snapshot } = this;
+    const seen = snapshot ? paths.filter((path) => this.hasSeen(snapshot, path)) : [];
+    const states = packed ?? (snapshot && (await new SnapshotStates(parts.archive, snapshot).of(seen)));
+    const thens = new Map(seen.map((path) => [path, thenIn(states?.get(path))]));
+    const rest = paths.filter((path) => !thens.get(path));
+    const found = point && rest.length > 0 ? await recentPast(parts.revisions, rest, point).catch(() => []) : [];
+    for (const [at, path] of rest.entries()) thens.set(path, found[at]);
+    return thens;
   }
 
   private async thenOf(path: FilePath): Promise<Then> {
@@ -260,7 +280,7 @@ export class PastTree {
     const hasLeftOut = whole !== undefined && this.snapshot?.hasCapture !== false && !this.hasSeen(whole, path);
     const isListed = hasLeftOut && (whole.uncaptured.includes(path) || this.leftOut.includes(path));
     if (source && isListed) return { is: "content", source, note: `It ${this.uncaptured}.`, isDoubtful: true };
-    if (source) return { is: "content", source, note: this.snapshot ? undefined : this.noteOn(source, outside, then) };
+    if (source) return { is: "content", source, note: doubtOf(source, outside, then, this.point) };
     if (isListed || (hasLeftOut && hasContent(live?.type))) return { is: "unknown", why: this.uncaptured };
     const oldest = next ? `; revision ${next.revision} is the oldest one kept` : "";
     const advice = this.point?.captures?.isInCapturedTree(path)
@@ -333,33 +353,11 @@ export class PastTree {
     const made = revision?.kind === "MAKE_DIRECTORY" ? revision.revision : 0;
     return { ...plainOf(live), type: "directory", revision: made, timeMs, ...(rights && { rights }) };
   }
-
-  private noteOn(source: SourceRevision, outside: FileInfo | undefined, { next, undated }: Then): string | undefined {
-    if (undated)
-      return `Revision ${undated.revision} has an impossible date, so it may have been there at that point already; look at it, too.`;
-    const later = next?.kind === "EXTERNAL" ? next : outside;
-    if (!later?.mtimeNs || source.type === "directory" || later.mtimeNs === source.mtimeNs) return undefined;
-    const datedMs = Number(later.mtimeNs / 1_000_000n);
-    return source.timeMs < datedMs && datedMs <= (this.point?.timeMs ?? 0) ? BACKDATED : undefined;
-  }
 }
 
 /** Whether the service has made `revision` after a capture, so that it counts whatever that one saw. */
 const isWrittenSince = (revision: RevisionInfo | undefined, whole: Whole): boolean =>
   "foundMs" in whole && revision !== undefined && !isOutside(revision) && revision.timeMs > whole.foundMs;
-
-const plainOf = ({ path, revision, sizeBytes, mode, mtimeNs, sha256, link, hardLinkId, isUnsteady }: FileInfo) => ({
-  type: "file" as const,
-  path: path as FilePath,
-  revision,
-  sizeBytes,
-  mode,
-  mtimeNs,
-  sha256: sha256 && new Uint8Array(sha256),
-  ...asLink(link),
-  ...(hardLinkId && { hardLinkId }),
-  ...(isUnsteady && { isUnsteady }),
-});
 
 /** Whether the error means that a record is damaged, or that retention has removed it. */
 export const isUnknown = (error: unknown): boolean =>

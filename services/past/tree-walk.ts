@@ -3,6 +3,7 @@ import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
 import { keyOf } from "../history/heads/entry.js";
 import { byText, yieldIfDue } from "../model/event-loop.js";
 import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../model/path.js";
+import { isWhole } from "../model/snapshot.js";
 import { isLeftOut, type LeftOut, type ListedPath } from "../read/query/listing.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point } from "../read/query/timeline.js";
@@ -13,6 +14,7 @@ import type { PastDependencies, Reader } from "./dependencies.js";
 import { KnownPaths } from "./known-paths.js";
 import { isWholeAt } from "./lacking.js";
 import { statOf } from "./live-stats.js";
+import { packedPaths } from "./snapshot-states.js";
 
 const NO_NAME = Buffer.alloc(0);
 
@@ -62,7 +64,9 @@ export class TreeWalk {
     /** As in `Listing.page`. */
     private readonly listingId?: string,
   ) {
-    this.known = points.length > 0 ? new KnownPaths(parts.managed, tree) : undefined;
+    const isPacked = points.every((point) => isWhole(point?.snapshot));
+    const paths = isPacked ? packedPaths(parts.archive) : parts.managed;
+    this.known = points.length > 0 ? new KnownPaths(paths, tree) : undefined;
     this.scopes = points.flatMap((point) => (point?.snapshot?.exclude.length ? globsOf(point.snapshot) : []));
     this.isLive = points.length === 0 || points.some((point) => !isWholeAt(point));
   }

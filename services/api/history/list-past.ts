@@ -21,6 +21,8 @@ const TOKEN = /^([\w-]{16}) (-?\d{1,16}) (\d{1,5}) (-?\d{1,5}) ([\0-\xff]+)$/;
 
 const uncapturedBy = ({ snapshot }: Point): string =>
   `${snapshot ? "The snapshot has not captured it, so it" : "The capture has left it out, so that state"} may lack what other programs had written there.`;
+const moreLeftOut = (count: number): string =>
+  `The capture has left out ${count} more of its paths. Those that are gone by now may be missing here.`;
 /** So many fit beside a full page, also with the longest paths. */
 const NOTES_MAX = 20;
 
@@ -54,6 +56,8 @@ export const listPast =
     const told = new Set(lacking.slice(0, NOTES_MAX));
     if (!after)
       [page.unknown, page.notes] = [named(lacking), named(uncaptured.filter((each) => !lacking.includes(each)))];
+    if (!after && lacking.length > NOTES_MAX)
+      page.unknown.push(create(PathNoteSchema, { path, note: moreLeftOut(lacking.length - NOTES_MAX) }));
     if (!after) page.pointNote = noteOn(point);
     /** What has come since the last place at which a page may end. */
     let added = create(ListPastResponseSchema);

@@ -15,7 +15,8 @@ export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>
     const entry = await entryAt(dependencies, range.path, request.point, context);
     const { type, revision, etag } = entry.file;
     if (type !== "file") throw new PathNotPlainError({ path: range.path, what: type });
-    for await (const message of revision > 0 ? reading.revision(range, revision) : await reading.live(range)) {
+    const messages = revision > 0 ? reading.revision(range, entry.revision ?? revision) : await reading.live(range);
+    for await (const message of messages) {
       const { part } = message;
       if (part.case === "header") part.value.pointNote = entry.pointNote;
       if (part.case === "header" && entry.note) part.value.warnings = [entry.note];

@@ -14,6 +14,9 @@ export interface PackRef {
   readonly sha256: Uint8Array;
 }
 
+export const isSamePack = (one: PackRef, other: PackRef): boolean =>
+  one === other || (one.name === other.name && Buffer.compare(one.sha256, other.sha256) === 0);
+
 export const PACKS_DIRECTORY = "history/packs";
 
 /** A run of bytes in a block of contents. */

@@ -1,7 +1,17 @@
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import type { PackedBody, PackedChange } from "./pack.js";
+import { isBorrowed, type PackedBody, type PackedChange, type Piece } from "./pack.js";
+
+/** Caches of records do not count the pieces. Beside the bytes of more of them, a second lookup costs nothing. */
+const PIECES_KEPT_MAX = 8;
+
+/** By `ObjectBody.packed`. It is no part of a content: two reads of one revision are equal, whichever pack had it. */
+const places = new WeakMap<object, readonly Piece[]>();
+
+/** Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since. */
+export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
+  "object" in body && body.packed ? places.get(body.packed) : undefined;
 
 /** A pack holds each change of an operation as a record of its own. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -11,12 +21,17 @@ export const externalOf = ({ external }: PathChange): Content | undefined =>
   external?.deleted === false ? external.content : undefined;
 
 /** The record of a packed change, with bodies that the store can read. */
-export function recordOf({ record }: PackedChange): OperationRecord {
+export function recordOf({ record, body: own, externalBody }: PackedChange): OperationRecord {
   const change = changeIn({ record });
   const { path, revision, content, external } = change;
-  const body = { object: `${record.operation}.0`, packed: { path, revision } };
-  const found = external?.deleted === false ? { ...external, content: { ...external.content, body } } : external;
-  return { ...record, changes: [{ ...change, content: content && { ...content, body }, external: found }] };
+  const placed = (of: Content, pieces: PackedBody): Content => {
+    const packed = { path, revision };
+    if (pieces !== "lost" && !isBorrowed(pieces) && pieces.length <= PIECES_KEPT_MAX) places.set(packed, pieces);
+    return { ...of, body: { object: `${record.operation}.0`, packed } };
+  };
+  const found =
+    external?.deleted === false ? { ...external, content: placed(external.content, externalBody) } : external;
+  return { ...record, changes: [{ ...change, content: content && placed(content, own), external: found }] };
 }
 
 /** Sorts ranges of revisions, and joins neighbours that are alike. */

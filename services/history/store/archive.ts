@@ -2,6 +2,7 @@ import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import { Emitter } from "../../model/emitter.js";
+import type { RevisionId } from "../../model/loan.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -20,8 +21,8 @@ import { HeadTables } from "../heads/head-tables.js";
 import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
-import { isBorrowed, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
-import { changeIn, heldIn, joined, recordOf } from "../packs/packed-change.js";
+import { isBorrowed, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
+import { changeIn, heldIn, joined, piecesSeenOf, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
@@ -91,12 +92,12 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  /** The change that a head entry names, with the place of its bytes. Undefined if it is lost. */
-  changeAt({ operation, path, revision }: HeadEntry) {
+  /** The change that made a revision, with the place of its bytes. Undefined if it is lost. */
+  changeAt({ operation, path, revision }: RevisionId) {
     return this.steadily(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
       const record = found?.record.operation === operation && recordOf(found);
-      return record ? { record, change: changeIn({ record }), body: found.body } : undefined;
+      return record ? { record, change: changeIn({ record }), body: found.body, generation: found.generation } : undefined;
     });
   }
 
@@ -265,11 +266,13 @@ export class Archive implements Packed, PackedContents {
   }
 
   async *read(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
-    await this.refresh();
+    const seen = piecesSeenOf(content);
+    if (!seen) await this.refresh();
     for (let position = from; ; ) {
       const manifest = this.known;
       try {
-        const pieces = await this.piecesOf(manifest, content);
+        const isListed = seen?.every(({ pack }) => manifest.packs.some((each) => isSamePack(each, pack)));
+        const pieces = isListed ? seen : await this.piecesOf(manifest, content);
         if (!pieces) throw await this.whyMissing(content);
         for await (const chunk of this.packs.read(content, pieces, position, to - position)) {
           position += chunk.length;

@@ -3,9 +3,12 @@ import { packsOf } from "../../history/manifest/manifest.js";
 import { numberOf } from "../../history/manifest/manifests.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
-import { eachOf } from "../../model/each.js";
-import { ancestorsOf, type FilePath, isWithin, pathHash } from "../../model/path.js";
+import { WINDOW } from "../../history/store/window.js";
+import { batchesOf, eachOf } from "../../model/each.js";
+import type { RevisionId } from "../../model/loan.js";
+import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { type SnapshotState, SnapshotStates } from "../../past/snapshot-states.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -45,31 +48,50 @@ export async function planOf(archive: Archive, { tree, snapshot }: Selection, re
   };
   const globs = snapshot && globsOf(snapshot);
   const { manifest } = await archive.manifests.current();
-  const doubtful: { readonly hash: string; readonly path: FilePath; readonly revision: number }[] = [];
+  const doubtful: RevisionId[] = [];
   for await (const head of headsAround(archive, tree)) {
     const isOfSnapshot = globs !== undefined && (await globs.selects(head.path));
     const packs = isOfSnapshot ? packsOf(manifest, head.operation) : [];
     // A pack is named after the generation before the one in which it first counted.
     const isOlder = packs.length > 0 && packs.every(({ name }) => numberOf(name) < snapshot!.generation);
     if (!isOfSnapshot || isOlder) want(head, isOfSnapshot);
-    else doubtful.push({ hash: pathHash(head.path), path: head.path, revision: head.revision });
+    else doubtful.push({ operation: head.operation, path: head.path, revision: head.revision });
     progress.done += 1;
   }
-  // In the order of the packs' tables, so that each block is read once.
-  doubtful.sort((left, right) => (left.hash < right.hash ? -1 : 1));
-  let behindHeads = 0;
-  await eachOf(doubtful, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
-    const revision = await archive.revisionAt(path, snapshot!.generation).catch(ignoreDamage);
-    if (revision !== newest) behindHeads += 1;
-    if (revision === 0) return;
-    const record = revision === undefined ? undefined : await archive.at(path, revision).catch(ignoreDamage);
-    if (record && changeIn({ record }).revision === revision) want(entryOf(record), true);
-    else report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
-  });
+  const behindHeads = snapshot ? await planDoubtful(archive, snapshot, doubtful, want, report) : 0;
   dropReplaced(entries, report);
   for (const above of ancestorsOf(tree as FilePath))
     if (entries.get(above)?.type !== "directory") entries.delete(above);
   return { entries, behindHeads };
+}
+
+/** Returns how many of the paths have another revision in the snapshot than their head. */
+async function planDoubtful(
+  archive: Archive,
+  snapshot: Snapshot,
+  heads: readonly RevisionId[],
+  want: (entry: HeadEntry, isOfSnapshot: true) => void,
+  report: RebuildReport,
+): Promise<number> {
+  let behindHeads = 0;
+  for await (const window of batchesOf(heads, WINDOW)) {
+    const states = await new SnapshotStates(archive, snapshot).from(window);
+    await eachOf(window, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
+      const state = states.get(path) ?? (await searched(archive, snapshot, path));
+      if (state === "none" || state?.change.revision !== newest) behindHeads += 1;
+      if (!state) report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
+      else if (state !== "none") want(entryOf(state.record), true);
+    });
+  }
+  return behindHeads;
+}
+
+/** For a path that has changed often since the snapshot, or whose later changes are damaged. */
+async function searched(archive: Archive, { generation }: Snapshot, path: FilePath): Promise<SnapshotState> {
+  const revision = await archive.revisionAt(path, generation).catch(ignoreDamage);
+  if (revision === 0) return "none";
+  const record = revision === undefined ? undefined : await archive.at(path, revision).catch(ignoreDamage);
+  return record && changeIn({ record }).revision === revision ? { record, change: changeIn({ record }) } : undefined;
 }
 
 export const hasEntryIn = ({ entries }: Plan, tree: string): boolean =>

@@ -156,8 +156,9 @@ export class Store {
       return yield* isWhole ? digested(chunks, content, "the revisions that it borrows from") : chunks;
     }
     const where = `object ${body.object}`;
+    // The packs compare the digest of a whole content, unless they change between two of its chunks.
+    if (body.packed && (!isWhole || sizeBytes <= CHUNK_BYTES)) return yield* this.packed.read(content, from, to);
     if (isWhole) return yield* digested(this.readUnchecked(content, from, to), content, where);
-    if (body.packed) return yield* this.packed.read(content, from, to);
     // Without checksums of blocks, only the whole can be checked (I9).
     if (!body.sums) return yield* partOf(this.read(content), from, to);
     const [start, end] = aroundRange(body.sums, from, to, sizeBytes);

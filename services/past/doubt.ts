@@ -1,0 +1,22 @@
+import type { FileInfo } from "../model/file-info.js";
+import type { Point, Then } from "../read/query/timeline.js";
+import type { SourceRevision } from "./held.js";
+
+const BACKDATED =
+  "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
+
+/** Why dates may have chosen the wrong `source`, as a sentence. `outside` is the live entry of another program. */
+export function doubtOf(
+  source: SourceRevision,
+  outside: FileInfo | undefined,
+  { next, undated }: Then,
+  point: Point | undefined,
+): string | undefined {
+  if (point?.snapshot) return undefined;
+    if (undated)
+      return `Revision ${undated.revision} has an impossible date, so it may have been there at that point already; look at it, too.`;
+    const later = next?.kind === "EXTERNAL" ? next : outside;
+    if (!later?.mtimeNs || source.type === "directory" || later.mtimeNs === source.mtimeNs) return undefined;
+    const datedMs = Number(later.mtimeNs / 1_000_000n);
+    return source.timeMs < datedMs && datedMs <= (point?.timeMs ?? 0) ? BACKDATED : undefined;
+  }

@@ -1,0 +1,87 @@
+import type { Archive } from "../history/store/archive.js";
+import { readWindow, WINDOW } from "../history/store/window.js";
+import { allOf } from "../model/each.js";
+import { yieldIfDue } from "../model/event-loop.js";
+import type { RevisionId } from "../model/loan.js";
+import type { FilePath } from "../model/path.js";
+import type { Snapshot } from "../model/snapshot.js";
+import { revisionsOf } from "../read/query/revisions.js";
+import type { Then } from "../read/query/timeline.js";
+import type { Head } from "../storage/protocol/heads.js";
+import type { ManagedPaths } from "./managed-paths.js";
+
+/** How many changes it goes back from a head. Beyond that, a search of the packs is faster (revision-at.ts). */
+const CHANGES_MAX = 4;
+
+/** The change that a snapshot has of a path. Undefined where only `Timeline` can tell, or name the damage. */
+export type SnapshotState = Head | "none" | undefined;
+export type States = ReadonlyMap<FilePath, SnapshotState>;
+
+/**
+ * Reads what a snapshot has of many paths. A snapshot has only what is packed, so this needs no baton, no journal and no
+ * Redis. The paths go back from their packed heads together, one change at a time.
+ */
+export class SnapshotStates {
+  constructor(
+    private readonly archive: Archive,
+    private readonly snapshot: Pick<Snapshot, "generation">,
+  ) {}
+
+  /** Yields the packed paths at and below `tree` that `takes` wants, a window at a time, in the order of their bytes. */
+  async *within(tree: FilePath | "", takes: (path: FilePath) => Promise<boolean>): AsyncGenerator<States> {
+    await this.archive.refresh();
+    const heads: RevisionId[] = [];
+    for await (const head of this.archive.headsIn(tree)) {
+      if ((await takes(head.path)) && heads.push(head) === WINDOW) yield await this.from(heads.splice(0));
+      await yieldIfDue();
+    }
+    if (heads.length > 0) yield await this.from(heads);
+  }
+
+  /** For up to `WINDOW` paths. */
+  async of(paths: readonly FilePath[]): Promise<States> {
+    const { archive, snapshot } = this;
+    if (archive.generation < snapshot.generation) await archive.refresh();
+    const heads = await allOf(paths.map((path) => archive.headOf(path).catch(() => null)));
+    const states = await this.from(heads.flatMap((head) => head ?? []));
+    for (const [at, path] of paths.entries()) if (heads[at] === undefined) states.set(path, "none");
+    return states;
+  }
+
+  /** For up to `WINDOW` packed heads. */
+  async from(heads: readonly RevisionId[]): Promise<Map<FilePath, SnapshotState>> {
+    const states = new Map<FilePath, SnapshotState>(heads.map(({ path }) => [path, undefined]));
+    for (let [open, changes] = [heads, 0]; open.length > 0 && changes < CHANGES_MAX; changes++) {
+      const bases: RevisionId[] = [];
+      for (const [at, found] of (await readWindow(this.archive, open)).entries()) {
+        // With another number, the record has come back after its successor was numbered without it.
+        if (!found || found.change.revision !== open[at]!.revision) continue;
+        const { path, baseOperation: operation, baseRevision: revision } = found.change;
+        if ((found.generation ?? 0) <= this.snapshot.generation) states.set(path, found);
+        else if (revision === 0) states.set(path, "none");
+        else bases.push({ operation, path, revision });
+      }
+      open = bases;
+    }
+    return states;
+  }
+}
+
+/** For a path that the snapshot's capture has seen, so that later changes tell nothing more of it. */
+export function thenIn(state: SnapshotState): Then | undefined {
+  if (!state) return undefined;
+  if (state === "none") return { revision: undefined, next: undefined, undated: undefined };
+  const { path, kind, captured } = state.change;
+  // Only its removal has seen the time of a directory that the service has made.
+  if (kind === "MAKE_DIRECTORY" && !captured) return undefined;
+  return { revision: revisionsOf(path, state).at(-1), next: undefined, undated: undefined };
+}
+
+/** `ManagedPaths` for whole snapshots: the paths of the head tables. The last look must have found those snapshots. */
+export const packedPaths = (archive: Archive): Pick<ManagedPaths, "pager"> => ({
+  pager: async (tree) => async (after, count) => {
+    const paths: FilePath[] = [];
+    for await (const { path } of archive.headsIn(tree, after)) if (paths.push(path) === count) break;
+    return paths;
+  },
+});
