@@ -13,10 +13,10 @@ export function doubtOf(
   point: Point | undefined,
 ): string | undefined {
   if (point?.snapshot) return undefined;
-    if (undated)
-      return `Revision ${undated.revision} has an impossible date, so it may have been there at that point already; look at it, too.`;
-    const later = next?.kind === "EXTERNAL" ? next : outside;
-    if (!later?.mtimeNs || source.type === "directory" || later.mtimeNs === source.mtimeNs) return undefined;
-    const datedMs = Number(later.mtimeNs / 1_000_000n);
-    return source.timeMs < datedMs && datedMs <= (point?.timeMs ?? 0) ? BACKDATED : undefined;
-  }
+  if (undated)
+    return `Revision ${undated.revision} has an impossible date, so it may have been there at that point already; look at it, too.`;
+  const later = next?.kind === "EXTERNAL" ? next : outside;
+  if (!later?.mtimeNs || source.type === "directory" || later.mtimeNs === source.mtimeNs) return undefined;
+  const datedMs = Number(later.mtimeNs / 1_000_000n);
+  return source.timeMs < datedMs && datedMs <= (point?.timeMs ?? 0) ? BACKDATED : undefined;
+}

@@ -65,7 +65,17 @@ export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefin
 }
 
 /** What a live entry has of a source. */
-export const plainOf = ({ path, revision, sizeBytes, mode, mtimeNs, sha256, link, hardLinkId, isUnsteady }: FileInfo) => ({
+export const plainOf = ({
+  path,
+  revision,
+  sizeBytes,
+  mode,
+  mtimeNs,
+  sha256,
+  link,
+  hardLinkId,
+  isUnsteady,
+}: FileInfo) => ({
   type: "file" as const,
   path: path as FilePath,
   revision,

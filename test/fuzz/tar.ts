@@ -1,7 +1,7 @@
 import { mkdirSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { SafeOperationError } from "../../services/errors/index.js";
-import { BLOCK_BYTES } from "../../services/restore/tar/pax.js";
+import { BLOCK_BYTES } from "../../services/model/pax.js";
 import { Reception } from "../../services/restore/tar/reception.js";
 import { Spool } from "../../services/restore/tar/spool.js";
 import type { Handle } from "../../services/volume/volume.js";

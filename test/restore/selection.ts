@@ -11,6 +11,14 @@ type Core = Awaited<ReturnType<World["core"]>>;
 export function selectionOf(core: Core, request: Omit<RestoreRequest, "overwrite">): Selection {
   const { volume, files, listing, revisions } = core;
   const managed = new ManagedPaths(core.index, core.tails, revisions);
-  const parts = { archive: core.archive, volume, files, listing, revisions, managed, timeline: new Timeline(revisions) };
+  const parts = {
+    archive: core.archive,
+    volume,
+    files,
+    listing,
+    revisions,
+    managed,
+    timeline: new Timeline(revisions),
+  };
   return new Selection(new PastTree(parts, { timeMs: request.asOfMs, askedMs: Date.now() }, true), request);
 }

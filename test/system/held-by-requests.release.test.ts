@@ -7,7 +7,8 @@ import { gzipSync } from "node:zlib";
 import type { DescMethod, MessageInitShape } from "@bufbuild/protobuf";
 import { CaptureService, FileOpsService, LockService, RecoveryService, TreeService } from "@safefile/client";
 import { Header } from "tar";
-import { encodeRecord, paddingOf } from "../../services/restore/tar/pax.js";
+import { paddingOf } from "../../services/model/pax.js";
+import { paxRecord } from "../restore/tar/archives.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { many, startHeld } from "./held.js";
@@ -127,11 +128,11 @@ function imports(what: string, outcome: string, make: () => Buffer[]): void {
 
 const records = (all: Buffer[]) => entry("x", "ExtendedHeader", Buffer.concat(all));
 imports("a megabyte of extended headers", "OK", () => [
-  records(many(100_000, (at) => encodeRecord(at.toString(36), ""))),
+  records(many(100_000, (at) => paxRecord(at.toString(36), ""))),
   entry("file", "File"),
 ]);
 imports("a file of 250,000 holes", "OK", () => [
-  records([encodeRecord("GNU.sparse.size", "0"), encodeRecord("GNU.sparse.map", many(500_000, () => 0).join())]),
+  records([paxRecord("GNU.sparse.size", "0"), paxRecord("GNU.sparse.map", many(500_000, () => 0).join())]),
   entry("file", "File"),
 ]);
 imports("50,000 headers", "OK", () => [...Array(50_000).fill(records([])), entry("file", "File")]);

@@ -97,7 +97,9 @@ export class Archive implements Packed, PackedContents {
     return this.steadily(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
       const record = found?.record.operation === operation && recordOf(found);
-      return record ? { record, change: changeIn({ record }), body: found.body, generation: found.generation } : undefined;
+      return record
+        ? { record, change: changeIn({ record }), body: found.body, generation: found.generation }
+        : undefined;
     });
   }
 

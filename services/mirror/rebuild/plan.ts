@@ -79,7 +79,8 @@ async function planDoubtful(
     await eachOf(window, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
       const state = states.get(path) ?? (await searched(archive, snapshot, path));
       if (state === "none" || state?.change.revision !== newest) behindHeads += 1;
-      if (!state) report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
+      if (!state)
+        report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
       else if (state !== "none") want(entryOf(state.record), true);
     });
   }

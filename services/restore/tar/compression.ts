@@ -1,8 +1,8 @@
 import { createGunzip, createZstdDecompress, type Gunzip } from "node:zlib";
 import { ByteReader } from "../../model/byte-reader.js";
+import { BLOCK_BYTES } from "../../model/pax.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";
-import { BLOCK_BYTES } from "./pax.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /** Formats by their first bytes. */

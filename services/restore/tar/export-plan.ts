@@ -8,6 +8,7 @@ import {
   sortedByInSlices,
   sortedInSlices,
 } from "../../model/event-loop.js";
+import type { OperationId } from "../../model/operation.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
@@ -20,7 +21,8 @@ import { isDenied } from "../../volume/denied.js";
 import { withoutCovered } from "../waves.js";
 import { ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";
-import type { WrittenEntry } from "./tar-writer.js";
+import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
+import { storedEntry } from "./written-entries.js";
 
 const PARALLEL = 16;
 const READ_BY_ALL = 0o444;
@@ -36,9 +38,20 @@ export interface ExportRequest {
   readonly onSize?: (count: number) => void;
 }
 
+/** What the selection has seen of a revision, if it has read its record. */
+interface Found {
+  readonly operation?: OperationId | undefined;
+  readonly archivedBytes?: number | undefined;
+}
+
+interface Selected extends Found {
+  readonly target: FilePath;
+  readonly source: SourceRevision;
+}
+
 /** Where an entry comes from. Contents and attributes of all files would not fit into memory (I14). */
 export type Planned = { readonly path: FilePath; readonly hardLinkId?: string | undefined } & (
-  | { readonly from: "revision"; readonly revision: number }
+  | ({ readonly from: "revision"; readonly revision: number } & Found)
   | { readonly from: "live"; readonly stamp: string }
   | { readonly from: "directory"; readonly entry: WrittenEntry }
 );
@@ -61,8 +74,8 @@ export class ExportPlan {
   async select(): Promise<Planned[]> {
     const { path: tree, include } = this.request;
     const planned = new Map<FilePath, Planned>();
-    await forEachInSlices(await withoutCovered(await this.sources()), ({ target, source }) =>
-      planned.set(target, this.plan(source)),
+    await forEachInSlices(await withoutCovered(await this.sources()), (each) =>
+      planned.set(each.target, this.plan(each.source, each)),
     );
     const parents = await setInSlices(planned.keys(), (path) =>
       ancestorsOf(path).filter((parent) => parent.length >= tree.length && !planned.has(parent)),
@@ -78,14 +91,14 @@ export class ExportPlan {
     return await mapInSlices(keys, (key) => planned.get(key.replaceAll("\0", "/") as FilePath) as Planned);
   }
 
-  private async sources(): Promise<{ target: FilePath; source: SourceRevision }[]> {
-    const sources: { target: FilePath; source: SourceRevision }[] = [];
+  private async sources(): Promise<Selected[]> {
+    const sources: Selected[] = [];
     const missing: PastPath[] = [];
     for await (const batch of this.past.within({ ...this.request, tree: true }, () => this.signal.throwIfAborted())) {
       for (const found of batch) {
-        const each = await this.ifReadable(found);
-        const { path, held } = each;
-        if (held.is === "content") sources.push({ target: path, source: held.source });
+        const each = found.live ? await this.ifReadable(found) : found;
+        const { held } = each;
+        if (held.is === "content") sources.push(selectedOf(each, held.source));
         if (held.is === "content" ? held.isDoubtful : held.is !== "nothing") missing.push(each);
       }
       if (sources.length + missing.length > ENTRIES_MAX)
@@ -112,14 +125,13 @@ export class ExportPlan {
     return found;
   }
 
-  private plan({ type, path, revision, stamp, hardLinkId, ...source }: SourceRevision): Planned {
+  private plan(source: SourceRevision, { operation, archivedBytes }: Found = {}): Planned {
+    const { type, path, revision, stamp, hardLinkId } = source;
     if (source.isUnsteady) this.unsteady.add(path);
     if (type !== "directory")
-      return {
-        path,
-        ...(hardLinkId && { hardLinkId }),
-        ...(stamp ? { from: "live", stamp } : { from: "revision", revision }),
-      };
+      return stamp
+        ? { path, hardLinkId, from: "live", stamp }
+        : { path, hardLinkId, from: "revision", revision, operation, archivedBytes };
     const rights = rightsOf(source.rights);
     const owner = rights?.owner ?? { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
     const mtimeNs = source.mtimeNs ?? BigInt(Math.floor(this.request.point?.timeMs ?? 0)) * 1_000_000n;
@@ -140,4 +152,11 @@ export class ExportPlan {
     if (!allowIncomplete) throw new ExportIncompleteError(`${path} ${why}`);
     this.warnings.add(`${path} ${why}`);
   }
+}
+
+function selectedOf({ path, live, revision }: PastPath, source: SourceRevision): Selected {
+  // Which name of a file gets its content is known only once all are sorted.
+  const isSized = revision?.content && revision.revision === source.revision && !source.hardLinkId;
+  const archivedBytes = isSized ? archivedBytesOf(storedEntry(revision)) : undefined;
+  return { target: path, source, operation: source.operation ?? live?.operation, archivedBytes };
 }

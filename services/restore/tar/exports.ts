@@ -1,16 +1,24 @@
-import { eachOf } from "../../model/each.js";
+import { BackupVersionError } from "../../errors/index.js";
+import { readWindow, WINDOW, type WindowChange } from "../../history/store/window.js";
+import { mapBatches } from "../../model/batches.js";
+import { allOf, batchesOf } from "../../model/each.js";
+import { filterInSlices, forEachInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { noteOn } from "../../past/lacking.js";
 import { liveFile } from "../../past/live-file.js";
 import { readRevision } from "../../past/side.js";
+import { revisionsOf } from "../../read/query/revisions.js";
 import type { Store } from "../../storage/objects/store.js";
 import { ExportOvertakenError } from "./errors.js";
 import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
+import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
 
-/** Entries that are looked up together. Each may hold a record of a megabyte. */
+/** Entries that are looked up together; two such batches are under way. One from a journal may hold a record of a megabyte. */
 const PARALLEL = 16;
+/** Contents up to this size are read with their batch, so that their trips to the volume overlap. */
+const AHEAD_BYTES_MAX = 64 * 1024;
 
 export interface Export {
   readonly sizeBytes: number;
@@ -20,6 +28,9 @@ export interface Export {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
+/** By a further name of a file: the name that has the content. */
+type FirstNames = ReadonlyMap<FilePath, FilePath>;
+
 /** Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read. */
 export class Exports {
   constructor(private readonly parts: PastParts & { readonly store: Store }) {}
@@ -27,69 +38,95 @@ export class Exports {
   async open(request: ExportRequest, signal: AbortSignal): Promise<Export> {
     const plan = new ExportPlan(this.parts, request, signal);
     const planned = await plan.select();
-    const sizes: number[] = [];
-    for await (const entry of this.entriesOf(planned, signal)) sizes.push(archivedBytesOf(entry));
-    const sizeBytes = sizes.reduce((sum, each) => sum + each, END_BYTES);
-    const chunks = writeTar(ofSizes(this.entriesOf(planned, signal), sizes));
+    const firstNames = await firstNamesIn(planned);
+    const sizes = new Map<string, number>();
+    const unsized = await filterInSlices(planned, (each) => !plannedBytesOf(each));
+    for await (const entries of this.entriesOf(unsized, firstNames, signal, async (entry) => entry))
+      for (const entry of entries) sizes.set(entry.path, archivedBytesOf(entry));
+    let sizeBytes = END_BYTES;
+    const sizeOf = (each: Planned): number => plannedBytesOf(each) ?? sizes.get(each.path)!;
+    await forEachInSlices(planned, (each) => (sizeBytes += sizeOf(each)));
+    // The size of the archive has been announced. Attributes could change it within one tick of the clock.
+    const ready = (entry: WrittenEntry, each: Planned): Promise<WrittenEntry> => {
+      if (each.from === "live" && archivedBytesOf(entry) !== sizeOf(each))
+        throw new ExportOvertakenError({ path: each.path });
+      return readAhead(entry);
+    };
     return {
       sizeBytes,
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
       pointNote: noteOn(request.point),
-      chunks,
+      chunks: writeTar(this.entriesOf(planned, firstNames, signal, ready)),
     };
   }
 
-  private async *entriesOf(planned: readonly Planned[], signal: AbortSignal): AsyncGenerator<WrittenEntry> {
-    /** By `hardLinkId`: the name that has the content. */
-    const firstNames = new Map<string, FilePath>();
-    for (let from = 0; from < planned.length; from += PARALLEL) {
-      signal.throwIfAborted();
-      const entries: WrittenEntry[] = [];
-      await eachOf(planned.slice(from, from + PARALLEL), PARALLEL, async (each, at) => {
-        if (each.from === "directory") entries[at] = each.entry;
-        else
-          entries[at] = await (each.from === "live"
-            ? this.live(each.path, each.stamp)
-            : this.stored(each.path, each.revision));
+  /** Yields the entries in batches, each as `ready` returns it. */
+  private async *entriesOf(
+    planned: readonly Planned[],
+    firstNames: FirstNames,
+    signal: AbortSignal,
+    ready: (entry: WrittenEntry, each: Planned) => Promise<WrittenEntry>,
+  ): AsyncGenerator<WrittenEntry[]> {
+    const one = async (each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> => {
+      const entry = await this.entryOf(each, change);
+      const first = firstNames.get(each.path);
+      return await ready(first ? hardLinkEntry(entry, first) : entry, each);
+    };
+    for (let from = 0; from < planned.length; from += WINDOW) {
+      const window = planned.slice(from, from + WINDOW);
+      const changes = await readWindow(this.parts.archive, window.map(revisionIdOf));
+      yield* mapBatches(batchesOf(window.keys(), PARALLEL), async (batch) => {
+        signal.throwIfAborted();
+        return await allOf(batch.map((at) => one(window[at]!, changes[at])));
       });
-      for (const [at, entry] of entries.entries()) {
-        const { path, hardLinkId } = planned[from + at] as Planned;
-        const first = hardLinkId && firstNames.get(hardLinkId);
-        if (hardLinkId && !first) firstNames.set(hardLinkId, path);
-        yield first ? hardLinkEntry(entry, first) : entry;
-      }
     }
   }
 
-  private async stored(path: FilePath, revision: number): Promise<WrittenEntry> {
-    const { revisions, store } = this.parts;
-    const { content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = await revisions.find(path, revision);
-    if (!content) throw new Error(`revision ${revision} was selected, and has no content`);
-    if (content.link) return linkEntry(path, { ...content, mtimeNs });
-    return { ...content, path, type: "file", mtimeNs, read: () => readRevision(store, content, path, revision) };
-  }
-
-  private async live(path: FilePath, stamp: string): Promise<WrittenEntry> {
-    const file = await liveFile(this.parts.volume, path, stamp, () => new ExportOvertakenError({ path }));
-    return file.link ? linkEntry(path, file) : { ...file, path, type: "file" };
+  private async entryOf(each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> {
+    const { revisions, store, volume } = this.parts;
+    const { path } = each;
+    if (each.from === "directory") return each.entry;
+    if (each.from === "live") {
+      const file = await liveFile(volume, path, each.stamp, () => new ExportOvertakenError({ path }));
+      return file.link ? linkEntry(path, file) : { ...file, path, type: "file" };
+    }
+    const { revision, operation } = each;
+    const packed = change && revisionsOf(path, change).find((info) => info.revision === revision);
+    const info = packed ?? (await revisions.find(path, revision));
+    // The path was purged since it was selected, and a new file has that number.
+    if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
+    const entry = storedEntry(info);
+    return entry.link ? entry : { ...entry, read: () => readRevision(store, info.content!, path, revision) };
   }
 }
 
-function linkEntry(path: FilePath, of: Pick<WrittenEntry, "link" | "mode" | "owner" | "mtimeNs">): WrittenEntry {
-  const { link, mode, owner, mtimeNs } = of;
-  return { path, type: "symlink", link, mode, owner, mtimeNs, sizeBytes: 0, xattrs: {} };
+const plannedBytesOf = (each: Planned): number | undefined =>
+  each.from === "revision" ? each.archivedBytes : undefined;
+
+const revisionIdOf = (each: Planned) =>
+  each.from === "revision" && each.operation
+    ? { operation: each.operation, path: each.path, revision: each.revision }
+    : undefined;
+
+async function firstNamesIn(planned: readonly Planned[]): Promise<FirstNames> {
+  const [byId, byName] = [new Map<string, FilePath>(), new Map<FilePath, FilePath>()];
+  await forEachInSlices(planned, ({ path, hardLinkId }) => {
+    const first = hardLinkId && byId.get(hardLinkId);
+    if (first) byName.set(path, first);
+    else if (hardLinkId) byId.set(hardLinkId, path);
+  });
+  return byName;
 }
 
-function hardLinkEntry({ path, mode, specialBits, owner, mtimeNs }: WrittenEntry, hardLinkOf: FilePath): WrittenEntry {
-  return { path, type: "file", hardLinkOf, mode, specialBits, owner, mtimeNs, sizeBytes: 0, xattrs: {} };
-}
-
-/** The size of the archive has been announced. Attributes could change it within one tick of the clock. */
-async function* ofSizes(entries: AsyncIterable<WrittenEntry>, sizes: readonly number[]): AsyncGenerator<WrittenEntry> {
-  let at = 0;
-  for await (const entry of entries) {
-    if (archivedBytesOf(entry) !== sizes[at++]) throw new ExportOvertakenError({ path: entry.path });
-    yield entry;
+/** After a failure the content is read again at its turn, so that the archive has all entries before it. */
+async function readAhead(entry: WrittenEntry): Promise<WrittenEntry> {
+  if (!entry.read || entry.sizeBytes > AHEAD_BYTES_MAX) return entry;
+  const chunks: Uint8Array[] = [];
+  try {
+    for await (const chunk of entry.read()) chunks.push(chunk);
+  } catch {
+    return entry;
   }
+  return { ...entry, read: () => chunks };
 }

@@ -1,5 +1,5 @@
 import { Header } from "tar";
-import { BLOCK_BYTES } from "./pax.js";
+import { BLOCK_BYTES } from "../../model/pax.js";
 
 /** The header that `bytes` begin with; undefined when they begin with none. */
 export function headerOf(bytes: Buffer): Header | undefined {

@@ -2,7 +2,7 @@
 
 import type { ByteReader } from "../../model/byte-reader.js";
 import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "./pax.js";
+import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "../../model/pax.js";
 
 /** A replica keeps the map of one file in memory. */
 const NUMBERS_MAX = 2_000_000;

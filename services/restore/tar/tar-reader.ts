@@ -1,22 +1,23 @@
 import type { Header } from "tar";
 import { ByteReader } from "../../model/byte-reader.js";
 import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { spelled } from "../../model/spelling.js";
-import type { TarEntry } from "./entry.js";
-import { ArchiveInvalidError } from "./errors.js";
-import { headerOf } from "./header.js";
 import {
   ACCESS_ACL,
   BLOCK_BYTES,
   DEFAULT_ACL,
   DIGEST,
-  decodeRecords,
   decodeTime,
   OTHER_RIGHTS,
   type PaxRecords,
   paddingOf,
+  recordsIn,
+  SPARSE_MAP,
   XATTR,
-} from "./pax.js";
+} from "../../model/pax.js";
+import { spelled } from "../../model/spelling.js";
+import type { TarEntry } from "./entry.js";
+import { ArchiveInvalidError } from "./errors.js";
+import { headerOf } from "./header.js";
 import { isSparse, readSparseMap, withHoles } from "./sparse.js";
 
 /** The extended headers of one entry together; and the global ones of an archive. */
@@ -190,6 +191,22 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
   const key = LONG_NAMES[typeKey];
   const records = key ? new Map([[key, upToZero(bytes)]]) : await decodeRecords(bytes);
   if (!records) throw damaged(reader, "an extended header is not valid");
+  return records;
+}
+
+/** Undefined when the bytes are not records. */
+async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
+  const records: PaxRecords = new Map();
+  const regions: string[] = [];
+  for (const record of recordsIn(bytes)) {
+    if (!record) return undefined;
+    const [key, value] = record;
+    records.set(key, value);
+    // Version 0.0 of the sparse format repeats these two, which later versions join to one.
+    if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes") regions.push(String(value));
+    await yieldIfDue();
+  }
+  if (regions.length > 0) records.set(SPARSE_MAP, Buffer.from(regions.join()));
   return records;
 }
 

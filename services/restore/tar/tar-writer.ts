@@ -1,9 +1,18 @@
 import { isUtf8 } from "node:buffer";
 import { Header } from "tar";
 import { hasEntries, textOfAcl } from "../../model/acl.js";
+import {
+  ACCESS_ACL,
+  BLOCK_BYTES,
+  DEFAULT_ACL,
+  DIGEST,
+  encodeRecord,
+  encodeTime,
+  paddingOf,
+  XATTR,
+} from "../../model/pax.js";
 import { bytesOfSpelling } from "../../model/spelling.js";
 import type { TarEntry } from "./entry.js";
-import { ACCESS_ACL, BLOCK_BYTES, DEFAULT_ACL, DIGEST, encodeRecord, encodeTime, paddingOf, XATTR } from "./pax.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /** Two blocks of zeros end an archive. */
@@ -21,7 +30,7 @@ export interface WrittenEntry extends TarEntry {
   readonly acl?: Uint8Array | undefined;
   readonly defaultAcl?: Uint8Array | undefined;
   /** Exactly `sizeBytes` bytes. It may throw after the last one. */
-  readonly read?: () => AsyncIterable<Uint8Array>;
+  readonly read?: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
 /** How many bytes the entry takes in an archive. */
@@ -35,7 +44,7 @@ export function archivedBytesOf(entry: WrittenEntry): number {
  * each chunk ends before the last byte of a content or of an extended header, where every tar program reports a cut.
  * That also keeps a content from being complete before its digest has been compared (I9).
  */
-export async function* writeTar(entries: AsyncIterable<WrittenEntry>): AsyncGenerator<Uint8Array> {
+export async function* writeTar(batches: AsyncIterable<readonly WrittenEntry[]>): AsyncGenerator<Uint8Array> {
   const held: Uint8Array[] = [];
   let heldBytes = 0;
   const hold = (bytes: Uint8Array): void => {
@@ -52,26 +61,27 @@ export async function* writeTar(entries: AsyncIterable<WrittenEntry>): AsyncGene
     }
     hold(rest);
   }
-  for await (const entry of entries) {
-    const { type, mode, specialBits = 0, owner, sizeBytes, mtimeNs } = entry;
-    const records = recordsOf(entry);
-    // The exact time is in the records.
-    const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
-    const fields = { mode: mode | specialBits, ...owner, mtime };
-    hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
-    yield* pass(records);
-    hold(ZEROS.subarray(0, paddingOf(records.length)));
-    // Programs that know no pax get a name that is ASCII.
-    const path = ascii(nameOf(entry));
-    const linkpath = ascii(Buffer.from(linkOf(entry) ?? []).toString("latin1"));
-    hold(
-      blockOf(
-        new Header({ ...fields, path, linkpath, type: entry.hardLinkOf ? "Link" : TYPES[type], size: sizeBytes }),
-      ),
-    );
-    for await (const data of entry.read?.() ?? []) yield* pass(data);
-    hold(ZEROS.subarray(0, paddingOf(sizeBytes)));
-  }
+  for await (const entries of batches)
+    for (const entry of entries) {
+      const { type, mode, specialBits = 0, owner, sizeBytes, mtimeNs } = entry;
+      const records = Buffer.from(recordsOf(entry), "latin1");
+      // The exact time is in the records.
+      const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
+      const fields = { mode: mode | specialBits, ...owner, mtime };
+      hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
+      for (const chunk of pass(records)) yield chunk;
+      hold(ZEROS.subarray(0, paddingOf(records.length)));
+      // Programs that know no pax get a name that is ASCII.
+      const path = ascii(nameOf(entry));
+      const linkpath = ascii(Buffer.from(linkOf(entry) ?? []).toString("latin1"));
+      hold(
+        blockOf(
+          new Header({ ...fields, path, linkpath, type: entry.hardLinkOf ? "Link" : TYPES[type], size: sizeBytes }),
+        ),
+      );
+      for await (const data of entry.read?.() ?? []) for (const chunk of pass(data)) yield chunk;
+      hold(ZEROS.subarray(0, paddingOf(sizeBytes)));
+    }
   yield Buffer.concat([...held, ZEROS]);
 }
 
@@ -85,7 +95,8 @@ function blockOf(header: Header): Uint8Array {
   return block;
 }
 
-function recordsOf(entry: WrittenEntry): Buffer {
+/** With one character for each byte. */
+function recordsOf(entry: WrittenEntry): string {
   const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, acl, defaultAcl } = entry;
   const path = bytesOfSpelling(nameOf(entry));
   const link = linkOf(entry);
@@ -101,5 +112,5 @@ function recordsOf(entry: WrittenEntry): Buffer {
   if (acl && hasEntries(acl)) records.push(encodeRecord(ACCESS_ACL, textOfAcl(acl)));
   if (defaultAcl && hasEntries(defaultAcl)) records.push(encodeRecord(DEFAULT_ACL, textOfAcl(defaultAcl)));
   for (const name of Object.keys(xattrs).sort()) records.push(encodeRecord(XATTR + name, xattrs[name] as Uint8Array));
-  return Buffer.concat(records);
+  return records.join("");
 }

@@ -200,7 +200,10 @@ test("I18: an export names the file whose revision is lost, and takes the others
   const planOf = (allowIncomplete: boolean) => new ExportPlan(parts, { ...request, allowIncomplete }, t.signal);
   await assert.rejects(planOf(false).select(), /Revision 2 of a is lost/);
   const plan = planOf(true);
-  assert.deepEqual(await plan.select(), [{ path: "b", from: "revision", revision: 2 }]);
+  assert.deepEqual(
+    (await plan.select()).map((each) => [each.path, each.from === "revision" && each.revision]),
+    [["b", 2]],
+  );
   assert.match(String(plan.warnings.sentences), /^a had a revision then that is lost/);
 });
 

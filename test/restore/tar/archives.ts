@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { buffer } from "node:stream/consumers";
 import type { ImportOptions, SafefileClient } from "@safefile/client";
+import { encodeRecord } from "../../../services/model/pax.js";
 import { type WrittenEntry, writeTar } from "../../../services/restore/tar/tar-writer.js";
 import { snapshotTree } from "../../support/volume.js";
 
@@ -16,13 +17,13 @@ export const tar = (cwd: string, args: readonly string[], input?: Uint8Array): B
 
 /** An archive of files with any names. */
 export function archiveOf(files: Iterable<readonly [string, string]>): Promise<Buffer> {
-  async function* entries(): AsyncGenerator<WrittenEntry> {
+  async function* entries(): AsyncGenerator<WrittenEntry[]> {
     for (const [path, text] of files) {
       const read = async function* () {
         yield Buffer.from(text);
       };
       const attributes = { mode: 0o644, owner: { uid: 0, gid: 0 }, mtimeNs: 10n ** 18n, xattrs: {} };
-      yield { path, type: "file", sizeBytes: Buffer.byteLength(text), ...attributes, read };
+      yield [{ path, type: "file", sizeBytes: Buffer.byteLength(text), ...attributes, read }];
     }
   }
   return buffer(writeTar(entries()));
@@ -43,3 +44,5 @@ export const factsOf = async (directory: string, unitNs = 1_000_000_000n) =>
     ...entry,
     time: mtimeNs / unitNs,
   }));
+
+export const paxRecord = (key: string, value: string): Buffer => Buffer.from(encodeRecord(key, value), "latin1");

@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { RestoreState, SafefileClient } from "@safefile/client";
 import { Header } from "tar";
-import { encodeRecord, paddingOf } from "../../../services/restore/tar/pax.js";
+import { paddingOf } from "../../../services/model/pax.js";
 import { type WrittenEntry, writeTar } from "../../../services/restore/tar/tar-writer.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../../support/cli.js";
@@ -19,7 +19,7 @@ import { startReplica } from "../../support/replica.js";
 import { connect, startWorld } from "../../support/world.js";
 import { recovery } from "../../system/bad-case.js";
 import { Guarded } from "../../system/guarded.js";
-import { archiveOf, ended, factsOf, imported, tar } from "./archives.js";
+import { archiveOf, ended, factsOf, imported, paxRecord, tar } from "./archives.js";
 
 const FILES = Number(process.env.SAFEFILE_TEST_IMPORT_FILES ?? 600);
 
@@ -95,10 +95,10 @@ test("the command imports from stdin as one job, which has a dry run, is made on
 
 test("a repeated import makes a revision only of a file that lacks something of its entry", async () => {
   const names = ["same", "more", "bytes", "mode", "time", "xattr"];
-  async function* entries(): AsyncGenerator<WrittenEntry> {
+  async function* entries(): AsyncGenerator<WrittenEntry[]> {
     const attributes = { mode: 0o644, owner: { uid: 0, gid: 0 }, mtimeNs: 10n ** 18n, xattrs: { a: Buffer.from("1") } };
     for (const path of names)
-      yield { path, type: "file", sizeBytes: 1, ...attributes, read: () => Readable.from([Buffer.from("x")]) };
+      yield [{ path, type: "file", sizeBytes: 1, ...attributes, read: () => Readable.from([Buffer.from("x")]) }];
   }
   const archive = await buffer(writeTar(entries()));
   await imported(client, "twice", archive);
@@ -174,7 +174,7 @@ test("sizes of entries without content hide no file, and rights that are dropped
   const entry = (path: string, flag: string, content: Buffer) =>
     Buffer.concat([header(path, flag, content.length), content, Buffer.alloc(paddingOf(content.length))]);
   const file = (path: string) => entry(path, "0", Buffer.from(path));
-  const withRecord = (key: string, path: string) => [entry("x", "x", encodeRecord(key, "any")), file(path)];
+  const withRecord = (key: string, path: string) => [entry("x", "x", paxRecord(key, "any")), file(path)];
   const entries = [header("d/", "\0", 1024), file("d/a"), header("d/link", "1", 1024, "d/a"), file("d/b")];
   entries.push(...withRecord("SCHILY.acl.ace", "d/c"), ...withRecord("SCHILY.xattr.security.capability", "d/e"));
   const unended = Buffer.concat(entries);

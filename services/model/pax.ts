@@ -1,5 +1,3 @@
-import { yieldIfDue } from "../../model/event-loop.js";
-
 /**
  * Extended headers of the pax format (POSIX.1-2001): records of the form "LENGTH KEY=VALUE\n". The tar libraries read
  * values as UTF-8 and times as milliseconds, which would change extended attributes and modification times.
@@ -22,33 +20,29 @@ const NS = 1_000_000_000n;
 /** The zeros that fill the last block behind `sizeBytes` bytes. */
 export const paddingOf = (sizeBytes: number): number => (BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES;
 
-export function encodeRecord(key: string, value: Uint8Array | string): Buffer {
-  const escaped = key.replaceAll("%", "%25").replaceAll("=", "%3D");
-  const rest = Buffer.concat([Buffer.from(` ${escaped}=`), Buffer.from(value), Buffer.from("\n")]);
+/** A record with one character for each byte. A text as `value` must be ASCII. */
+export function encodeRecord(key: string, value: Uint8Array | string): string {
+  const name = /^[\w.]*$/.test(key) ? key : latin1Of(Buffer.from(key.replaceAll("%", "%25").replaceAll("=", "%3D")));
+  const rest = ` ${name}=${typeof value === "string" ? value : latin1Of(value)}\n`;
   // The length counts its own digits.
-  const length = rest.length + String(rest.length + String(rest.length).length).length;
-  return Buffer.concat([Buffer.from(String(length)), rest]);
+  return `${rest.length + String(rest.length + String(rest.length).length).length}${rest}`;
 }
 
-/** Undefined when the bytes are not records. */
-export async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
-  const records: PaxRecords = new Map();
-  const regions: string[] = [];
+const latin1Of = (bytes: Uint8Array): string =>
+  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+
+/** Yields each key with its value. It ends with undefined when the bytes are not records. */
+export function* recordsIn(bytes: Buffer): Generator<[key: string, value: Buffer] | undefined> {
   // Some programs fill the header with zeros.
   for (let at = 0; at < bytes.length && bytes[at] !== 0; ) {
     const [prefix] = /^[ \t]*\d+[ \t]+/.exec(bytes.toString("latin1", at, at + 32)) ?? [];
     const end = at + Number(prefix);
-    const equals = bytes.indexOf("=", at);
-    if (!prefix || equals < 0 || equals >= end || bytes[end - 1] !== 0x0a) return undefined;
-    const key = bytes.toString("utf8", at + prefix.length, equals).replace(/%25|%3D/g, decodeURIComponent);
-    records.set(key, bytes.subarray(equals + 1, end - 1));
-    // Version 0.0 of the sparse format repeats these two, which later versions join to one.
-    if (key === "GNU.sparse.offset" || key === "GNU.sparse.numbytes") regions.push(String(records.get(key)));
+    const equals = bytes.indexOf(0x3d, at);
+    if (!prefix || equals < 0 || equals >= end || bytes[end - 1] !== 0x0a) return yield undefined;
+    const key = bytes.toString("utf8", at + prefix.length, equals);
+    yield [key.includes("%") ? key.replace(/%25|%3D/g, decodeURIComponent) : key, bytes.subarray(equals + 1, end - 1)];
     at = end;
-    await yieldIfDue();
   }
-  if (regions.length > 0) records.set(SPARSE_MAP, Buffer.from(regions.join()));
-  return records;
 }
 
 export function encodeTime(timeNs: bigint): string {

@@ -1,0 +1,25 @@
+/** The entries of an export, without their bytes. */
+import assert from "node:assert/strict";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/path.js";
+import type { WrittenEntry } from "./tar-writer.js";
+
+export function storedEntry(info: RevisionInfo): WrittenEntry {
+  const { path, content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = info;
+  assert(content, "a revision that was selected has a content");
+  if (content.link) return linkEntry(path, { ...content, mtimeNs });
+  const { mode, specialBits, owner, sizeBytes, sha256, xattrs, acl } = content;
+  return { path, type: "file", mode, specialBits, owner, mtimeNs, sizeBytes, sha256, xattrs, acl };
+}
+
+export function linkEntry(path: FilePath, of: Pick<WrittenEntry, "link" | "mode" | "owner" | "mtimeNs">): WrittenEntry {
+  const { link, mode, owner, mtimeNs } = of;
+  return { path, type: "symlink", link, mode, owner, mtimeNs, sizeBytes: 0, xattrs: {} };
+}
+
+export function hardLinkEntry(
+  { path, mode, specialBits, owner, mtimeNs }: WrittenEntry,
+  hardLinkOf: FilePath,
+): WrittenEntry {
+  return { path, type: "file", hardLinkOf, mode, specialBits, owner, mtimeNs, sizeBytes: 0, xattrs: {} };
+}
