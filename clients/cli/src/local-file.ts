@@ -8,13 +8,17 @@ export interface LocalOptions {
   /** The modification time for the file, in ns since 1970. Default: the present time. */
   readonly mtimeNs?: bigint | undefined;
   readonly onBytes: (bytes: number) => Promise<void>;
-  /** Called before the finished file gets its name. When it throws, the file does not get it. */
-  readonly beforeNamed?: () => Promise<void>;
 }
 
 /** A block of zeros of this size becomes a hole, so that a sparse file stays sparse. */
 const HOLE_BYTES = 64 * 1024;
 const ZEROS = Buffer.alloc(HOLE_BYTES);
+
+const STAGED = `.safefile-${randomBytes(9).toString("hex")}`;
+let stagedCount = 0;
+
+/** A temporary name in the directory of `file`. It is not made from that name, which may already have the maximum length. */
+export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${STAGED}${++stagedCount}.part`;
 
 /**
  * Writes a local file atomically: to a temporary name in the same directory, synced, then renamed. When the source
@@ -23,16 +27,15 @@ const ZEROS = Buffer.alloc(HOLE_BYTES);
 export async function replaceLocal(
   file: string,
   source: AsyncIterable<Uint8Array>,
-  { mode, mtimeNs, onBytes, beforeNamed }: LocalOptions,
+  { mode, mtimeNs, onBytes }: LocalOptions,
 ): Promise<void> {
-  // Random, because the name of the file may already have the maximum length.
-  const staged = path.join(path.dirname(file), `.safefile-${randomBytes(9).toString("hex")}.part`);
+  const staged = stagedBeside(file);
   const handle = await open(onDisk(staged), "wx", 0o600);
   try {
     try {
       let at = 0;
       for await (const data of source) {
-        await writeSparse(handle, data, at);
+        for (const [piece, start] of withoutHoles(data, at)) await writeAll(handle, piece, start);
         at += data.length;
         await onBytes(data.length);
       }
@@ -44,7 +47,6 @@ export async function replaceLocal(
     } finally {
       await handle.close();
     }
-    await beforeNamed?.();
     await rename(onDisk(staged), onDisk(file));
   } catch (failure) {
     await rm(onDisk(staged), { force: true });
@@ -52,15 +54,15 @@ export async function replaceLocal(
   }
 }
 
-/** Writes everything but holes, in one call for each piece between two holes. */
-async function writeSparse(handle: FileHandle, data: Uint8Array, start: number): Promise<void> {
+/** The pieces between the holes of `data`, which begins at `start`, each with its place in the file. */
+export function* withoutHoles(data: Uint8Array, start: number): Generator<[piece: Uint8Array, start: number]> {
   let from = 0;
   for (let at = (HOLE_BYTES - (start % HOLE_BYTES)) % HOLE_BYTES; at + HOLE_BYTES <= data.length; at += HOLE_BYTES) {
     if (ZEROS.compare(data, at, at + HOLE_BYTES) !== 0) continue;
-    await writeAll(handle, data.subarray(from, at), start + from);
+    if (at > from) yield [data.subarray(from, at), start + from];
     from = at + HOLE_BYTES;
   }
-  await writeAll(handle, data.subarray(from), start + from);
+  if (data.length > from) yield [data.subarray(from), start + from];
 }
 
 async function writeAll(handle: FileHandle, data: Uint8Array, start: number): Promise<void> {

@@ -8,6 +8,10 @@ import { shellWord, shownName } from "./names.js";
 /** Begins an entry of `exclude` that has the lines of a .gitignore. */
 const GITIGNORE = "gitignore://";
 
+/** The entries of `exclude` for the lines of a .gitignore. */
+export const gitignoreOf = (patterns: readonly string[]): string[] =>
+  patterns.length > 0 ? [GITIGNORE + patterns.join("\n")] : [];
+
 /** The `exclude` of a request for `path`. Warns on stderr of globs that do something else than it seems. */
 export async function treeExcludes(
   { client, output, signal }: CommandContext,
@@ -15,7 +19,7 @@ export async function treeExcludes(
   { exclude: globs = [], excludeFrom = [] }: ExcludeFlags,
 ): Promise<string[]> {
   const patterns = await patternsOf({ excludeFrom }, signal);
-  const exclude = patterns.length > 0 ? [...globs, GITIGNORE + patterns.join("\n")] : [...globs];
+  const exclude = [...globs, ...gitignoreOf(patterns)];
   if (exclude.length === 0) return exclude;
   const warnings = await client.captures.checkExcludes(path, exclude, { signal }).catch((error: unknown) => {
     if (!(error instanceof SafefileError)) throw error;

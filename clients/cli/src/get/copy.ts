@@ -1,0 +1,245 @@
+import { linkSync, renameSync, rmSync } from "node:fs";
+import { lutimes } from "node:fs/promises";
+import path from "node:path";
+import { unspelled } from "#services/model/spelling.js";
+import type { IsExcluded } from "../excludes.js";
+import { CliError } from "../failure.js";
+import { secondsOf, stagedBeside } from "../local-file.js";
+import { localReason } from "../local-reason.js";
+import { onDisk, shownName } from "../names.js";
+import type { Entry, Placed } from "./entry.js";
+import { makeLink } from "./links.js";
+import { type LocalNames, NameTaken } from "./local-names.js";
+import type { Report } from "./report.js";
+import { StagedFile } from "./staged-file.js";
+import { syncfs } from "./syncfs.js";
+
+/** So many files wait for a flush before they replace others. They take room twice, and a kill leaves them behind. */
+const WAITING_MAX = 1000;
+const WAITING_BYTES_MAX = 128 * 1024 * 1024;
+
+export interface CopyOptions {
+  readonly from: string;
+  /** The local directory, without a slash at its end. */
+  readonly root: string;
+  /** Its time, if it is new. */
+  readonly rootMtimeNs: bigint | undefined;
+  readonly isExcluded: IsExcluded;
+  readonly links: boolean;
+  readonly keepTimes: boolean;
+  /** Without it, each file is flushed by itself. */
+  readonly hasSyncfs: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** A file that is on its way. */
+export interface Arriving {
+  readonly file: Placed;
+  readonly staged: StagedFile;
+  readonly replaces: boolean;
+}
+
+/**
+ * The local copy of a tree. It takes each path once, whether an export or a listing brings it. A file gets its name only when
+ * it is whole, and replaces another one only when it is on the disk. All else is flushed once, at the end.
+ */
+export class Copy {
+  /** The paths that need nothing more. For a file that was written, its size. */
+  readonly #done = new Map<string, number | undefined>();
+  /** Directories that could not be made. A directory comes before its entries, so those are passed over. */
+  readonly #missing = new Set<string>();
+  readonly #directories: Pick<Placed, "path" | "into" | "mtimeNs">[];
+  readonly #links: Placed[] = [];
+  readonly #waiting: Arriving[] = [];
+  #waitingBytes = 0;
+  #isFlushed = true;
+
+  constructor(
+    private readonly names: LocalNames,
+    readonly report: Report,
+    readonly options: CopyOptions,
+  ) {
+    this.#directories = [{ path: options.from, into: options.root, mtimeNs: options.rootMtimeNs }];
+  }
+
+  /** Deals with an entry below the tree. Returns a file whose content is needed. */
+  async take<Of extends Entry>(found: Of): Promise<Placed<Of> | undefined> {
+    const { type } = found;
+    const relative = this.#relativeOf(found.path);
+    if (this.#done.has(found.path) || this.options.isExcluded(relative, type === "directory")) return undefined;
+    const entry = { ...found, into: this.#intoOf(found.path) };
+    const parent = path.dirname(entry.into);
+    const link = this.names.linkAt(type === "directory" ? entry.into : parent);
+    if (type === "file" && !link && !this.#missing.has(parent)) {
+      this.report.files.add(entry.path);
+      return entry;
+    }
+    this.#done.set(entry.path, undefined);
+    if (this.#missing.has(parent)) this.#missing.add(entry.into);
+    else if (link)
+      await this.#leaveOut(
+        entry,
+        new NameTaken(`${link} is a symbolic link; remove it, or name it as the local directory`),
+      );
+    else if (type === "directory") await this.#makeDirectory(entry);
+    else if (type === "symlink" && this.options.links) this.#links.push(entry);
+    else this.report.skip(entry);
+    return undefined;
+  }
+
+  /** Throws what `fail` takes. */
+  begin(file: Placed): Arriving {
+    this.names.makeParent(file.into);
+    const replaces = this.names.isTaken(file.into);
+    return { file, replaces, staged: new StagedFile(file.into) };
+  }
+
+  /** For a file whose bytes have all arrived, and are checked. */
+  async end(arriving: Arriving): Promise<void> {
+    const { file, staged, replaces } = arriving;
+    const { keepTimes, hasSyncfs } = this.options;
+    try {
+      staged.finish(file.mode, keepTimes ? file.mtimeNs : undefined, !hasSyncfs);
+    } catch (error) {
+      staged.discard();
+      return await this.fail(file, error);
+    }
+    this.#isFlushed &&= !hasSyncfs;
+    if (!replaces || !hasSyncfs) return await this.#name(staged.name, file);
+    this.#waitingBytes += staged.sizeBytes;
+    if (this.#waiting.push(arriving) >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) await this.settle();
+  }
+
+  async fail(file: Placed, error: unknown): Promise<void> {
+    this.#done.set(file.path, undefined);
+    if (error instanceof NameTaken) await this.#leaveOut(file, error);
+    else await this.report.failed(file, error);
+  }
+
+  /** Whether the file `source` of the volume has its local name. */
+  has(source: string): boolean {
+    return this.#done.get(source) !== undefined;
+  }
+
+  /** Makes `file` a further name of the file `first`. False if it has to be read instead. */
+  async hardLink(file: Placed, first: string): Promise<boolean> {
+    const sizeBytes = this.#done.get(first);
+    if (sizeBytes === undefined) return false;
+    const staged = stagedBeside(file.into);
+    try {
+      this.names.makeParent(file.into);
+      if (this.names.isTaken(file.into)) await this.#flush();
+    } catch (error) {
+      await this.fail(file, error);
+      return true;
+    }
+    try {
+      linkSync(onDisk(this.#intoOf(first)), onDisk(staged));
+    } catch (error) {
+      if (localReason(error) === undefined) throw error;
+      this.report.refusedLinks.add(file.path);
+      return false;
+    }
+    await this.#name(staged, { ...file, sizeBytes });
+    return true;
+  }
+
+  /** Flushes the files that wait, and gives them their names. */
+  async settle(): Promise<void> {
+    const waiting = this.#waiting.splice(0);
+    this.#waitingBytes = 0;
+    if (waiting.length === 0) return;
+    try {
+      // A flush that is under way may have begun before the last of them was written.
+      this.#isFlushed = false;
+      await this.#flush();
+    } catch (error) {
+      for (const { staged } of waiting) staged.discard();
+      throw error;
+    }
+    for (const { staged, file } of waiting) await this.#name(staged.name, file);
+  }
+
+  /** Links come after all files, so that no file is written through one. Times come last: each new entry changes them. */
+  async finish(): Promise<void> {
+    const { keepTimes, signal } = this.options;
+    await this.settle();
+    for (const link of this.#links)
+      try {
+        if (signal.aborted) break;
+        await makeLink(link, this.names, keepTimes);
+        await this.report.linked(link);
+      } catch (error) {
+        await this.#leaveOut(link, error);
+      }
+    for (const { path, into, mtimeNs } of keepTimes && !signal.aborted ? this.#directories : [])
+      try {
+        if (mtimeNs !== undefined) await lutimes(onDisk(into), secondsOf(mtimeNs), secondsOf(mtimeNs));
+      } catch (error) {
+        await this.#leaveOut({ path, into, type: "directory" }, error, "it has not got its time: ");
+      }
+    if (this.options.hasSyncfs) this.#isFlushed = false;
+    await this.#flush();
+  }
+
+  async #makeDirectory(entry: Placed): Promise<void> {
+    const { path, into, mode, mtimeNs } = entry;
+    try {
+      this.names.makeDirectory(into, mode);
+      this.#directories.push({ path, into, mtimeNs });
+    } catch (error) {
+      await this.#leaveOut(entry, error);
+    }
+  }
+
+  async #name(staged: string, file: Placed): Promise<void> {
+    try {
+      this.names.checkTwins(file.into);
+      renameSync(onDisk(staged), onDisk(file.into));
+    } catch (error) {
+      rmSync(onDisk(staged), { force: true });
+      return await this.fail(file, error);
+    }
+    this.names.add(file.into);
+    this.#done.set(file.path, file.sizeBytes);
+    await this.report.read(file);
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#isFlushed) return;
+    this.#isFlushed = true;
+    for (const directory of this.names.fileSystems.values())
+      await syncfs(directory).catch((error: Error) => {
+        const why = localReason(error) ?? error.message;
+        throw new CliError(
+          `${shownName(directory)} on this machine could not be flushed: ${why}. New files in it may not be whole; run the same command again.`,
+        );
+      });
+  }
+
+  /** Throws an error that is not about the local name. */
+  async #leaveOut(
+    { path, into, type }: Pick<Placed, "path" | "into" | "type">,
+    error: unknown,
+    what = "",
+  ): Promise<void> {
+    const reason = error instanceof NameTaken ? error.message : localReason(error);
+    if (reason === undefined) throw error;
+    this.#missing.add(into);
+    await this.report.leaveOut({ path, type, reason: what + reason });
+  }
+
+  #intoOf(source: string): string {
+    const { from, root } = this.options;
+    return path.join(root, unspelled(from === "" ? source : source.slice(from.length + 1)));
+  }
+
+  /** A wrong or hostile server must not make the command write outside of the target. */
+  #relativeOf(found: string): string {
+    const { from } = this.options;
+    const relative = from === "" ? found : found.slice(from.length + 1);
+    if ((from !== "" && !found.startsWith(`${from}/`)) || /(^|\/)\.{0,2}(\/|$)|\0/.test(relative))
+      throw new CliError(`The server listed ${JSON.stringify(found)}, which is not below ${JSON.stringify(from)}.`);
+    return relative;
+  }
+}

@@ -1,0 +1,85 @@
+import { BLOCK_BYTES, DIGEST, decodeTime, paddingOf, recordsIn } from "#services/model/pax.js";
+import { spelled } from "#services/model/spelling.js";
+import type { Entry } from "./entry.js";
+
+/** Where a header has its mode, its size and its type. */
+const [MODE_AT, SIZE_AT, TYPE_AT] = [100, 124, 156];
+const TYPES: Readonly<Record<string, Entry["type"]>> = { 0: "file", 1: "file", 2: "symlink", 5: "directory" };
+/** A replica's own reader takes no more. */
+const RECORDS_BYTES_MAX = 1024 * 1024;
+
+export interface ExportedEntry extends Entry {
+  /** In hexadecimal. A file without a revision has none. */
+  readonly sha256: string | undefined;
+  /** The path of the earlier entry of which this one is a further name. */
+  readonly hardLinkOf: string | undefined;
+}
+
+export class NoExportError extends Error {}
+
+/** Reads the archives of ExportTree, in which every entry has an extended header. It is no reader of other archives. */
+export class ExportReader {
+  /** The beginning of a header. */
+  #held: Buffer = Buffer.alloc(0);
+  #contentBytes = 0;
+  #paddingBytes = 0;
+  hasEnded = false;
+
+  /** Yields each entry, then exactly `sizeBytes` bytes of content. Throws NoExportError. */
+  *take(chunk: Uint8Array): Generator<ExportedEntry | Uint8Array> {
+    const data = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    let rest = this.#held.length > 0 ? Buffer.concat([this.#held, data]) : data;
+    while (rest.length > 0 && !this.hasEnded) {
+      if (this.#contentBytes > 0) {
+        const some = rest.subarray(0, this.#contentBytes);
+        this.#contentBytes -= some.length;
+        rest = rest.subarray(some.length);
+        yield some;
+        continue;
+      }
+      const at = this.#paddingBytes;
+      if (rest.length < at + BLOCK_BYTES) break;
+      this.hasEnded = rest[at] === 0;
+      if (this.hasEnded) break;
+      const recordsBytes = octalAt(rest, at + SIZE_AT, 12);
+      if (rest.toString("latin1", at + TYPE_AT, at + TYPE_AT + 1) !== "x" || !(recordsBytes <= RECORDS_BYTES_MAX))
+        throw new NoExportError();
+      const headerAt = at + BLOCK_BYTES + recordsBytes + paddingOf(recordsBytes);
+      if (rest.length < headerAt + BLOCK_BYTES) break;
+      const entry = entryOf(rest.subarray(at + BLOCK_BYTES, at + BLOCK_BYTES + recordsBytes), rest.subarray(headerAt));
+      [this.#contentBytes, this.#paddingBytes] = [entry.sizeBytes, paddingOf(entry.sizeBytes)];
+      rest = rest.subarray(headerAt + BLOCK_BYTES);
+      yield entry;
+    }
+    this.#held = this.hasEnded ? Buffer.alloc(0) : rest;
+  }
+}
+
+const octalAt = (bytes: Buffer, at: number, length: number): number =>
+  Number.parseInt(bytes.toString("latin1", at, at + length), 8);
+
+function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
+  const records = new Map<string, Buffer>();
+  for (const record of recordsIn(extended)) {
+    if (!record) throw new NoExportError();
+    records.set(record[0], record[1]);
+  }
+  const text = (key: string): string => records.get(key)?.toString("latin1") ?? "";
+  const flag = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
+  const [type, name, link] = [TYPES[flag], records.get("path"), records.get("linkpath")];
+  const [mode, sizeBytes, comment] = [octalAt(header, MODE_AT, 8), Number(text("size")), text("comment")];
+  const isLink = flag === "1" || flag === "2";
+  if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(text("size")) || (isLink && !link))
+    throw new NoExportError();
+  return {
+    path: spelled(type === "directory" ? name.subarray(0, -1) : name),
+    type,
+    mode: mode & 0o777,
+    sizeBytes,
+    mtimeNs: decodeTime(text("mtime")),
+    // A copy: a view would keep its whole chunk in memory.
+    link: type === "symlink" ? new Uint8Array(link!) : undefined,
+    hardLinkOf: flag === "1" ? spelled(link!) : undefined,
+    sha256: comment.startsWith(DIGEST) ? comment.slice(DIGEST.length) : undefined,
+  };
+}

@@ -1,0 +1,98 @@
+import { createHash, type Hash } from "node:crypto";
+import { type Download, type ExportOptions, SafefileError } from "@safefile/client";
+import type { CommandContext } from "../command-context.js";
+import type { Arriving, Copy } from "./copy.js";
+import type { Placed } from "./entry.js";
+import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
+
+/**
+ * Copies what one export of the tree brings. Returns whether that was all of it. An export is refused as a whole, and ends at
+ * its first failure; the listing then finds what is missing, and the reason for each path.
+ */
+export async function fromExport({ client, output, signal }: CommandContext, copy: Copy, options: ExportOptions) {
+  let download: Download | undefined;
+  try {
+    download = await client.exportTree(copy.options.from, { ...options, allowIncomplete: true, signal });
+    // Only the listing marks all of them.
+    if (download.unsteady.count > download.unsteady.paths.length) return false;
+    output.pointNote(download.pointNote);
+    return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
+  } catch (error) {
+    if (signal.aborted || error instanceof SafefileError || error instanceof NoExportError) return false;
+    throw error;
+  } finally {
+    download?.cancel();
+  }
+}
+
+class Unpacking {
+  /** The file whose bytes come next; undefined while they are passed over. */
+  #open: (Arriving & { readonly file: Placed<ExportedEntry>; readonly digest: Hash }) | undefined;
+  readonly #hardLinks: Placed<ExportedEntry>[] = [];
+  readonly #unsteady: ReadonlySet<string>;
+  #isWhole = true;
+
+  constructor(
+    private readonly copy: Copy,
+    private readonly download: Download,
+  ) {
+    this.#unsteady = new Set(download.unsteady.paths);
+  }
+
+  async run(): Promise<boolean> {
+    const { copy, download } = this;
+    const reader = new ExportReader();
+    const counts = { filesTotal: 0, filesDone: 0, bytesTotal: download.sizeBytes, bytesDone: 0 };
+    try {
+      for await (const chunk of download) {
+        for (const part of reader.take(chunk))
+          await (part instanceof Uint8Array ? this.#write(part) : this.#begin(part));
+        counts.bytesDone += chunk.length;
+        // An archive tells how many files it has only at its end.
+        if (reader.hasEnded) counts.filesTotal = copy.report.files.size;
+        await copy.report.progress.update({ ...counts, filesDone: copy.report.filesDone });
+      }
+    } finally {
+      this.#open?.staged.discard();
+      await copy.settle();
+    }
+    for (const file of this.#hardLinks) if (!(await copy.hardLink(file, file.hardLinkOf!))) this.#isWhole = false;
+    await copy.report.progress.update({ ...counts, filesDone: copy.report.filesDone });
+    return this.#isWhole && reader.hasEnded;
+  }
+
+  async #begin(entry: ExportedEntry): Promise<void> {
+    const { copy } = this;
+    if (entry.path === copy.options.from && entry.type !== "directory") throw new NoExportError();
+    if (entry.path === copy.options.from) return;
+    const file = await copy.take(this.#unsteady.has(entry.path) ? { ...entry, unsteady: true } : entry);
+    if (!file) return;
+    if (file.hardLinkOf !== undefined) return void this.#hardLinks.push(file);
+    try {
+      this.#open = { ...copy.begin(file), file, digest: createHash("sha256") };
+    } catch (error) {
+      return await copy.fail(file, error);
+    }
+    if (file.sizeBytes === 0) await this.#write(new Uint8Array());
+  }
+
+  /** A replica sends the last byte of a content only once it has checked all of them, also where it has no digest. */
+  async #write(data: Uint8Array): Promise<void> {
+    const open = this.#open;
+    if (!open) return;
+    const { file, staged, digest } = open;
+    try {
+      staged.write(data);
+    } catch (error) {
+      this.#open = undefined;
+      staged.discard();
+      return await this.copy.fail(file, error);
+    }
+    digest.update(data);
+    if (staged.sizeBytes < file.sizeBytes) return;
+    this.#open = undefined;
+    if (file.sha256 === undefined || file.sha256 === digest.digest("hex")) return await this.copy.end(open);
+    staged.discard();
+    this.#isWhole = false;
+  }
+}

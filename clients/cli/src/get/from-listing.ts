@@ -1,0 +1,97 @@
+import { type FileInfo, FileType, type LeftOutEntry } from "@safefile/client";
+import { CliError, EXIT } from "../failure.js";
+import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
+import type { View } from "../past/view.js";
+import { eachParallel } from "../pool.js";
+import type { Arriving, Copy } from "./copy.js";
+import { attributesOf, type Entry, mtimeNsOf, type Placed } from "./entry.js";
+
+type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
+
+/** Lists the tree, reports what that leaves out, and reads each file that the copy lacks by itself. */
+export async function fromListing(view: View, copy: Copy, parallel: number): Promise<void> {
+  const { report, options } = copy;
+  const { from, isExcluded, signal } = options;
+  const leftOut: LeftOut[] = [];
+  const onLeftOut = (entry: LeftOutEntry): void => {
+    if (!isExcluded(relativeOfLeftOut(entry, from), entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
+  };
+  const files: Placed<Listed>[] = [];
+  /** By `hardLinkId`: a name whose file the copy has. */
+  const firstNames = new Map<string, string>();
+  for await (const info of view.list(from, true, onLeftOut)) {
+    if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
+    const file = await copy.take(listedOf(info));
+    if (file) files.push(file);
+    else if (info.hardLinkId && copy.has(info.path)) firstNames.set(info.hardLinkId, info.path);
+  }
+  for (const entry of leftOut) await report.leaveOut(entry, view.isPast && entry.type === "other");
+
+  let bytesDone = report.bytesRead;
+  const bytesTotal = files.reduce((sum, { sizeBytes }) => sum + sizeBytes, bytesDone);
+  const show = (bytes: number) => {
+    bytesDone += bytes;
+    return report.progress.update({
+      filesTotal: report.files.size,
+      filesDone: report.filesDone,
+      bytesTotal,
+      bytesDone,
+    });
+  };
+  const get = async (file: Placed<Listed>): Promise<void> => {
+    if (signal.aborted) return;
+    const first = firstNames.get(file.hardLinkId);
+    if (first && (await copy.hardLink(file, first))) return await show(file.sizeBytes);
+    if ((await read(view, copy, file, show)) && file.hardLinkId) firstNames.set(file.hardLinkId, file.path);
+    await show(0);
+  };
+  // The further names of a file come once its first one has been read, and has its name.
+  const ids = new Set<string>();
+  const further = new Set(files.filter(({ hardLinkId: id }) => id !== "" && (ids.has(id) || !ids.add(id))));
+  await eachParallel(
+    files.filter((file) => !further.has(file)),
+    parallel,
+    get,
+  );
+  await copy.settle();
+  await eachParallel(further, parallel, get);
+}
+
+/** Returns whether it has got the listed file, and not one that has taken its place. */
+async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (bytes: number) => Promise<void>) {
+  let arriving: Arriving | undefined;
+  let isListed: boolean;
+  try {
+    arriving = copy.begin(file);
+    const download = await view.download(file.path, file.revision);
+    for await (const data of download) {
+      arriving.staged.write(data);
+      await onBytes(data.length);
+    }
+    arriving = { ...arriving, file: { ...file, ...attributesOf(download), sizeBytes: download.sizeBytes } };
+    isListed = !download.file || download.file.hardLinkId === file.hardLinkId;
+  } catch (error) {
+    arriving?.staged.discard();
+    await copy.fail(file, error);
+    return false;
+  }
+  await copy.end(arriving);
+  return isListed;
+}
+
+function listedOf(info: FileInfo): Listed {
+  const { path, mode, revision, hardLinkId, unsteady, linkTarget: link } = info;
+  const plain = info.type === FileType.DIRECTORY ? "directory" : info.type === FileType.FILE ? "file" : "other";
+  const type = link.length > 0 ? "symlink" : plain;
+  return {
+    path,
+    type,
+    mode,
+    sizeBytes: Number(info.sizeBytes),
+    mtimeNs: mtimeNsOf(info),
+    link,
+    unsteady,
+    revision,
+    hardLinkId,
+  };
+}

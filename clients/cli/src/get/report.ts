@@ -1,0 +1,110 @@
+import { type CommandContext, count } from "../command-context.js";
+import { CliError, EXIT, failureOf } from "../failure.js";
+import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
+import { Progress } from "../progress.js";
+import { Reasons } from "../reasons.js";
+import { linkDocument, sizeText } from "../shown.js";
+import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
+import type { Placed } from "./entry.js";
+
+/** What `get -r` says of each entry, and at its end. */
+export class Report {
+  /** The names that have become copies, because the local file system has refused the link. */
+  readonly refusedLinks = new Set<string>();
+  readonly progress: Progress;
+  /** The files that were to be read, as far as they are known. */
+  readonly files = new Set<string>();
+  filesRead = 0;
+  bytesRead = 0;
+  #failed = 0;
+  #leftOut = 0;
+  #links = 0;
+  #exitCode: number = EXIT.ok;
+  readonly #skipped: string[] = [];
+  readonly #unknown = new Reasons("safefile: ", "paths", ": left out");
+
+  constructor(
+    private readonly context: CommandContext,
+    from: string,
+    private readonly takesLinks: boolean,
+  ) {
+    this.progress = new Progress(context.output, `get ${from || "."}`, context.progress);
+  }
+
+  get filesDone(): number {
+    return this.filesRead + this.#failed;
+  }
+
+  async read(file: Placed): Promise<void> {
+    const { output } = this.context;
+    const { path, into: local, sizeBytes, unsteady = false } = file;
+    this.filesRead++;
+    this.bytesRead += sizeBytes;
+    await output.item({ event: "file", path, local, state: "read", sizeBytes, ...unsteadyDocument({ unsteady }) });
+    if (unsteady) output.note(unsteadyLines([path]).join());
+  }
+
+  async linked({ path, into: local, link }: Placed): Promise<void> {
+    this.#links++;
+    await this.context.output.item({ event: "link", path, local, state: "read", ...linkDocument(link!) });
+  }
+
+  async failed({ path, into: local }: Placed, error: unknown): Promise<void> {
+    const { output, address } = this.context;
+    const failure = failureOf(error, address);
+    this.#failed++;
+    this.#exitCode = Math.max(this.#exitCode, failure.exitCode);
+    await output.item({ event: "file", path, local, state: "failed", error: failure });
+    output.note(`safefile: ${path}: ${failure.message}`);
+  }
+
+  /** Paths that history does not know are many, and mostly have one reason. */
+  async leaveOut(entry: LeftOut, isUnknown = false): Promise<void> {
+    const { output } = this.context;
+    this.#leftOut++;
+    await output.item({ event: "file", state: "left_out", ...entry });
+    if (isUnknown) this.#unknown.add(entry.path, entry.reason);
+    else output.note(`safefile: ${leftOutLine(entry)}`);
+  }
+
+  skip({ path, type }: Placed): void {
+    this.#skipped.push(path);
+    const link = type === "symlink" ? ", but a link; --links takes it" : "";
+    this.context.output.note(`safefile: ${path}: skipped: not a file${link}`);
+  }
+
+  /** Throws unless all was read. */
+  async end(): Promise<void> {
+    const { output, signal } = this.context;
+    const [failed, leftOut, links, skipped] = [this.#failed, this.#leftOut, this.#links, this.#skipped.length];
+    for (const line of this.#unknown.lines) output.note(line);
+    const refused = this.refusedLinks.size;
+    if (refused > 0)
+      output.note(`safefile: the local file system has refused ${count(refused, "hard link")}; each is a copy`);
+    const counts = [
+      `${count(this.filesRead, "file")} read`,
+      ...(links > 0 ? [`${count(links, "link")} made`] : []),
+      ...(skipped > 0 ? [`${skipped} other than files skipped`] : []),
+      ...(leftOut > 0 ? [`${leftOut} left out`] : []),
+    ];
+    await output.item(
+      {
+        event: "end",
+        files: this.files.size,
+        bytes: this.bytesRead,
+        failed: failed + leftOut,
+        leftOut,
+        ...(this.takesLinks && { links }),
+        skipped,
+        skippedPaths: this.#skipped.sort(),
+        interrupted: signal.aborted,
+      },
+      `${counts.join(", ")}; ${sizeText(this.bytesRead)}`,
+    );
+    if (signal.aborted) throw new CliError("Interrupted. Files that were read are whole; run the same command again.");
+    const lacks = leftOut === 0 ? "" : `${leftOutSentence(leftOut)} `;
+    if (failed > 0)
+      throw new CliError(`${lacks}${count(failed, "file")} failed; the others are whole.`, this.#exitCode);
+    if (leftOut > 0) throw new CliError(`${lacks}All other files are whole.`, EXIT.partial);
+  }
+}

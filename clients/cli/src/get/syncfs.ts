@@ -1,0 +1,27 @@
+/** Node has no syncfs(2). The program `sync` of coreutils and BusyBox has. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { open } from "node:fs/promises";
+import { onDisk } from "../names.js";
+
+/** Flushes the file system of `directory`. Rejects with the reason that the program gives. */
+export async function syncfs(directory: string): Promise<void> {
+  // By its descriptor, because an argument cannot have every name.
+  const handle = await open(onDisk(directory), "r");
+  try {
+    const child = spawn("sync", ["-f", "/proc/self/fd/0"], { stdio: [handle.fd, "ignore", "pipe"] });
+    let said = "";
+    child.stderr?.on("data", (data: Buffer) => (said += data));
+    const [code, signal] = await once(child, "close");
+    if (code !== 0) throw new Error(said.trim().split(": ").at(-1) || `sync has ended with ${signal ?? code}`);
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Tries it on a file system that has nothing to flush. */
+export const hasSyncfs = (): Promise<boolean> =>
+  syncfs("/proc").then(
+    () => true,
+    () => false,
+  );

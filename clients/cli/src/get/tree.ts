@@ -1,0 +1,87 @@
+import { mkdir } from "node:fs/promises";
+import path from "node:path";
+import { type FileInfo, FileType, isReason } from "@safefile/client";
+import type { CommandContext } from "../command-context.js";
+import { asOfFrom, type PointFlags } from "../commands/point.js";
+import { type ExcludeFlags, matcherOf, patternsOf } from "../excludes.js";
+import { onDisk } from "../names.js";
+import { type View, viewOf } from "../past/view.js";
+import { gitignoreOf } from "../tree-excludes.js";
+import { Copy } from "./copy.js";
+import { mtimeNsOf } from "./entry.js";
+import { fromExport } from "./from-export.js";
+import { fromListing } from "./from-listing.js";
+import { LocalNames, OWNER } from "./local-names.js";
+import { Report } from "./report.js";
+import { hasSyncfs } from "./syncfs.js";
+
+export interface TreeOptions extends PointFlags, ExcludeFlags {
+  readonly parallel: number;
+  readonly links?: boolean;
+  /** Give each file the modification time that it has on the volume. */
+  readonly keepTimes?: boolean;
+}
+
+/** `get -r PATH LOCAL`: one export brings the tree. A listing follows unless that is known to have told all. */
+export async function getTree(
+  context: CommandContext,
+  from: string,
+  local: string,
+  options: TreeOptions,
+): Promise<void> {
+  const { signal } = context;
+  const { links = false, keepTimes = false } = options;
+  const view = viewOf(context, options);
+  const patterns = await patternsOf(options, signal);
+  const [top, canFlush, isPlain] = await Promise.all([topOf(view, from), hasSyncfs(), hasNoDoubts(context, options)]);
+  // A new directory gets the mode of the tree, less the umask. A person who names one that exists has chosen its rights.
+  const isDirectory = top?.type === FileType.DIRECTORY;
+  await mkdir(onDisk(path.dirname(local)), { recursive: true });
+  const isNew =
+    (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? top.mode | OWNER : 0o777 })) !== undefined;
+  const root = path.dirname(path.join(local, "entry"));
+  const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
+  const report = new Report(context, from, links);
+  const rootMtimeNs = isNew && top ? mtimeNsOf(top) : undefined;
+  const isExcluded = matcherOf(patterns);
+  const copy = new Copy(names, report, {
+    from,
+    root,
+    rootMtimeNs,
+    isExcluded,
+    links,
+    keepTimes,
+    hasSyncfs: canFlush,
+    signal,
+  });
+  try {
+    const wanted = { asOf: asOfFrom(options), exclude: gitignoreOf(patterns) };
+    const isWhole = (isDirectory || from === "") && (await fromExport(context, copy, wanted));
+    // A replica does not know which paths are directories when it applies patterns, and may leave out an empty one too many.
+    if (!(isWhole && isPlain && patterns.length === 0) && !signal.aborted)
+      await fromListing(view, copy, options.parallel);
+  } finally {
+    report.progress.stop();
+    await copy.settle();
+  }
+  await copy.finish();
+  await report.end();
+}
+
+/** The service tells no mode of its root, and the listing reports a path that is missing. */
+async function topOf(view: View, from: string): Promise<FileInfo | undefined> {
+  if (from === "") return undefined;
+  return await view.stat(from).catch((error: unknown) => {
+    if (!isReason(error, "PATH_NOT_FOUND") && !isReason(error, "BACKUP_VERSION")) throw error;
+    return undefined;
+  });
+}
+
+/** Only a listing has notes on single paths. It has none for the live tree, or for a snapshot that lacks nothing. */
+async function hasNoDoubts({ client, signal }: CommandContext, flags: PointFlags): Promise<boolean> {
+  const asOf = asOfFrom(flags);
+  if (!asOf || !("snapshot" in asOf)) return !asOf;
+  // The export and the listing report what is wrong with it.
+  const snapshot = await client.snapshots.get(asOf.snapshot, { signal }).catch(() => undefined);
+  return snapshot?.captured === true && snapshot.leftOutCount === 0n && snapshot.uncapturedPaths.length === 0;
+}
