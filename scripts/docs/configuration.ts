@@ -1,9 +1,20 @@
 /** Makes docs/configuration.md from the schema of the settings. */
+import assert from "node:assert/strict";
 import { z } from "zod";
 import { schema } from "../../services/config/config.js";
 import type { Page } from "./page.js";
 
-/** The sections of the page. Each begins with the given setting, in the order of the schema. */
+/** The page leads with these, in the order in which an operator meets them. */
+const COMMON = [
+  ...["volumeRoot", "volumeKind", "listen", "redisUrls", "redisPasswordFile", "redisCaFile", "memoryBytesMax"],
+  ...["tlsCertFile", "tlsKeyFile", "tlsClientCaFile", "identityFile", "policyFile", "auditKeepMs", "contentRulesFile"],
+  ...["mirrorUrl", "mirrorKeepMs", "packKeyFile", "verifyMs", "alarmPercent"],
+  ...["consoleListen", "metricsListen", "healthListen", "webhookUrl", "webhookSecretFile", "logLevel"],
+];
+
+const HEAD = "| setting | default | range | |\n|---|---|---|---|";
+
+/** The sections of the other settings. Each begins with the given setting, in the order of the schema. */
 const SECTIONS: Readonly<Record<string, string>> = {
   listen: "Addresses and callers",
   audit: "Audit trail",
@@ -27,7 +38,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
 const INTRODUCTION = `# Configuration
 
 A replica reads \`safefile.yaml\` in its working directory, or the file that \`SAFEFILE_CONFIG\` names. Environment variables win
-over the file. The variable of a setting is its name in capitals: \`SAFEFILE_LEASE_MS\` for \`leaseMs\`. An empty variable counts as
+over the file. The variable of a setting is its name in capitals: \`SAFEFILE_MIRROR_URL\` for \`mirrorUrl\`. An empty variable counts as
 not set. With an unknown name or a value out of its range, the replica does not start, and its message names the setting and the line.
 
 This file, and every file that a setting names, may be in UTF-8 or UTF-16, with any line ends. A file in an older encoding, such as Windows-1252, is refused if it contains more than ASCII.
@@ -35,7 +46,7 @@ This file, and every file that a setting names, may be in UTF-8 or UTF-16, with 
 \`\`\`yaml
 volumeRoot: /mnt/shared
 redisUrls: [redis://10.0.0.1:6379, redis://10.0.0.2:6379, redis://10.0.0.3:6379]
-leaseMs: 10000
+mirrorUrl: s3://backups/shared
 \`\`\`
 
 Names end with their unit: \`Ms\` is milliseconds, \`Bytes\` is bytes. \`Max\` at the end marks a limit.`;
@@ -50,11 +61,23 @@ interface Setting {
 export function configurationPage(): Page {
   const { properties = {} } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
   const defaults: Readonly<Record<string, unknown>> = schema.parse({});
-  const lines = [INTRODUCTION];
-  for (const [name, setting] of Object.entries(properties) as [string, Setting][]) {
+  const settings = properties as Readonly<Record<string, Setting>>;
+  const row = (name: string): string => {
+    assert(settings[name], `there is no setting ${name}`);
+    return rowOf(name, settings[name], defaults[name]);
+  };
+  const lines = [
+    INTRODUCTION,
+    `\n## Common settings\n\nMost operators need only these.\n\n${HEAD}`,
+    ...COMMON.map(row),
+  ];
+  lines.push(
+    "\n## All other settings\n\nTheir defaults suit most volumes. Change one when the manual or an incident tells you to.",
+  );
+  for (const name of Object.keys(settings)) {
     const title = SECTIONS[name];
-    if (title) lines.push(`\n## ${title}\n\n| setting | default | range | |\n|---|---|---|---|`);
-    lines.push(rowOf(name, setting, defaults[name]));
+    if (title) lines.push(`\n### ${title}\n\n${HEAD}`);
+    if (!COMMON.includes(name)) lines.push(row(name));
   }
   return { path: "docs/configuration.md", text: lines.join("\n") };
 }

@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, globSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { VERSION } from "../../services/model/version.js";
+import { writeManPages } from "../docs/man.js";
 import { NPM_PACKAGES, type NpmPackage, ROOT, readSource, writeContents } from "./contents.js";
 import { writeTarball } from "./tarball.js";
 
@@ -28,12 +29,13 @@ function readmeOf(directory: string, repository: string): string {
 }
 
 /** Writes what `npm pack` would pack, without the parts of the manifest that only work in the repository. */
-function stage(name: NpmPackage, into: string, repository: string): void {
+async function stage(name: NpmPackage, into: string, repository: string): Promise<void> {
   const directory = NPM_PACKAGES[name];
   const source = JSON.parse(readSource(path.join(directory, "package.json")));
   const { scripts, workspaces, devDependencies, imports, files, ...manifest } = source;
   if (repository) manifest.repository = { type: "git", url: `git+${repository}.git`, directory };
   writeContents(name, into);
+  if (name !== "client") manifest.man = await writeManPages(into, name === "server");
   writeFileSync(path.join(into, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   writeFileSync(path.join(into, "README.md"), readmeOf(directory, repository));
   copy("LICENSE", into);
@@ -42,14 +44,14 @@ function stage(name: NpmPackage, into: string, repository: string): void {
 
 export async function buildNpmPackage(name: NpmPackage, { scratch, out, repository }: Build): Promise<void> {
   const into = path.join(scratch, "package");
-  stage(name, into, repository);
+  await stage(name, into, repository);
   await writeTarball(into, path.join(out, `safefile-${name}-${VERSION}.tgz`));
 }
 
 /** The server's package with Node and the dependencies of the lockfile, for this processor. It needs no npm. */
 export async function buildArchive({ scratch, out, repository }: Build): Promise<void> {
   const into = path.join(scratch, "safefile");
-  stage("server", into, repository);
+  await stage("server", into, repository);
   for (const directory of Object.values(NPM_PACKAGES)) copy(path.join(directory, "package.json"), scratch);
   for (const file of ["package-lock.json", ".npmrc"]) copy(file, scratch);
   const only = ["--omit=dev", "--include=optional", "--workspaces=false", "--ignore-scripts", "--no-bin-links"];

@@ -30,6 +30,7 @@ import type { Imports } from "../restore/tar/imports.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
+import type { StoreMark } from "../volume/store-mark.js";
 import type { Copies } from "./file-ops/copies.js";
 import type { Mutations } from "./mutations.js";
 import type { Reading } from "./reading.js";
@@ -52,6 +53,7 @@ export interface Drains {
 /** What the handlers of all services work on. */
 export interface ApiDependencies {
   readonly volumeName: string;
+  readonly storeMark: StoreMark | undefined;
   readonly limits: Config;
   readonly replica: Drains;
   /** Aborted when this replica gives up the changes that have not reached the journal. */

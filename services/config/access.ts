@@ -16,7 +16,7 @@ export const accessSettings = {
       "Where the gRPC server listens: one address or a list, as `host:port` or `unix:/run/safefile/api.sock`. Port 0 takes any free port. An address that other hosts can reach also needs `tlsCertFile`, `policyFile`, and `tlsClientCaFile` or `identityFile`; or a `front`.",
     ),
   tlsCertFile: file(
-    "The server's certificate in PEM, followed by those between it and its authority. With it, every address but Unix sockets speaks TLS. All files of this section are read again within 10 s of a change; while one cannot be used, the replica keeps what it had.",
+    "The server's certificate in PEM, followed by those between it and its authority. With it, every address but Unix sockets speaks TLS. The files of TLS, identities and policies are read again within 10 s of a change; while one cannot be used, the replica keeps what it had.",
   ),
   tlsKeyFile: file("The private key of `tlsCertFile` in PEM, without a passphrase."),
   tlsClientCaFile: file(

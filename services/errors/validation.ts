@@ -32,13 +32,14 @@ const OBSTACLES: Readonly<Record<string, string>> = {
 
 /** The volume holds something else at this path, or above it, than the call can work on. */
 export class PathNotPlainError extends ValidationError {
-  constructor(details: { path: string; what: string }) {
+  constructor(details: { path: string; what: string }, remedy?: string) {
     const { path, what } = details;
     const problem = `is, or leads through, ${OBSTACLES[what] ?? `a ${what}`}`;
     const advice =
-      what === "symlink"
+      remedy ??
+      (what === "symlink"
         ? "name the path that the link leads to. The files of a deployed path lie in PATH.releases"
-        : "move that away, or choose another path";
+        : "move that away, or choose another path");
     super(
       "PATH_INVALID",
       "INVALID_ARGUMENT",
@@ -200,12 +201,15 @@ export class PreconditionFailedError extends ValidationError {
 
 export class AlreadyExistsError extends ValidationError {
   /** `found` is undefined where the commit itself met the file: a link that fails does not say what is there. */
-  constructor(details: { path: string; found?: FoundVersion | undefined }) {
+  constructor(
+    details: { path: string; found?: FoundVersion | undefined },
+    advice = "choose another path, or state in the request what may be replaced",
+  ) {
     const { path, found: { revision, etag } = { revision: 0, etag: "" } } = details;
     super(
       "ALREADY_EXISTS",
       "ALREADY_EXISTS",
-      `${path} exists already${revision > 0 ? `, as revision ${revision}` : ""}, and this call may only create it. Nothing was changed; choose another path, or state in the request what may be replaced.`,
+      `${path} exists already${revision > 0 ? `, as revision ${revision}` : ""}, and this call may only create it. Nothing was changed; ${advice}.`,
       {
         metadata: { path, ...(revision > 0 ? { revision } : {}), ...(etag ? { etag } : {}) },
         resource: { type: "safefile/file", name: path },

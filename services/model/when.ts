@@ -1,54 +1,124 @@
-export const UNIT_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-};
-const RELATIVE = /^(?:\d+[smhdw])+(?: ago)?$/;
-const RFC3339 = /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ](\d{2}):(\d{2})(?::(\d{2})(?:\.\d{1,9})?)?)?([Zz]|[+-]\d{2}:\d{2})?$/;
+/** Times and durations as people type them. Every command reads them here, so that each takes what the others take. */
+
+const DAY_MS = 86_400_000;
+/** Largest first, by the names that are printed. */
+const UNIT_MS = { y: 365 * DAY_MS, w: 7 * DAY_MS, d: DAY_MS, h: 3_600_000, min: 60_000, s: 1_000, ms: 1 };
+type Unit = keyof typeof UNIT_MS;
+const UNITS: ReadonlyMap<string, Unit> = new Map(
+  Object.entries({
+    y: "year years",
+    w: "week weeks",
+    d: "day days",
+    h: "hour hours",
+    min: "m mins minute minutes",
+    s: "sec secs second seconds",
+    ms: "ms",
+  }).flatMap(([unit, names]) => [unit, ...names.split(" ")].map((name): [string, Unit] => [name, unit as Unit])),
+);
+const PART = /(\d+(?:\.\d+)?) ?([a-z]+) ?/gy;
+const DAY = /^(?:(\d{4})-(\d\d)-(\d\d)|(yesterday|today|tomorrow))(?:$|[t ](?=\d))/;
+const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)? ?(z|utc|[+-]\d\d(?::?\d\d)?)?$/;
+const DAYS_AHEAD: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
 const MONTHS = "January February March April May June July August September October November December".split(" ");
 
-/** Parses a time in the past: RFC 3339 with a zone, or how long ago, as `10m`, `1h30m` or `2d ago`. Throws RangeError. */
-export function parseWhen(text: string, now: Date): Date {
-  const trimmed = text.trim();
-  if (RELATIVE.test(trimmed)) {
-    let ms = 0;
-    for (const [, count, unit] of trimmed.matchAll(/(\d+)([smhdw])/g)) ms += Number(count) * UNIT_MS[unit!]!;
-    const then = new Date(now.getTime() - ms);
-    if (!Number.isNaN(then.getTime())) return then;
-    throw refusal("That is too long ago.");
+/** Where a time lies that is given by a duration or by a time of day alone. */
+export type Tense = "past" | "future";
+
+const FORMS: Readonly<Record<Tense, string>> = {
+  past: "Give a time as 10:30, yesterday or 2026-05-04T13:00:00Z, or how long ago as 10min, 2h, 1d.",
+  future: "Give a time in the future, as 12h, 90d, 2030-01-31 or 2030-01-31T12:00:00Z.",
+};
+
+/** The milliseconds of `500ms`, `1h30min`, `1.5h` or `2 days`. Undefined for any other text. */
+export function durationOf(text: string): number | undefined {
+  // A capital M is months to many programs.
+  if (/M(?![a-zA-Z])/.test(text)) return undefined;
+  const plain = text.trim().toLowerCase();
+  let [ms, length] = [0, 0];
+  for (const [part, number, name] of plain.matchAll(PART)) {
+    const unit = UNITS.get(name!);
+    if (!unit) return undefined;
+    ms += Number(number) * UNIT_MS[unit];
+    length += part.length;
   }
-  const problem = problemOf(RFC3339.exec(trimmed));
-  if (problem !== undefined) throw refusal(problem);
-  const then = new Date(trimmed.replace(" ", "T"));
-  if (Number.isNaN(then.getTime())) throw refusal();
-  return then;
+  return length > 0 && length === plain.length ? Math.round(ms) : undefined;
 }
 
-/** Finds what `Date` would silently read as another time, or as a time in the zone of this machine. */
-function problemOf(found: RegExpExecArray | null): string | undefined {
-  if (found === null) return "";
-  const [, yearText, monthText, dayText, hour, minute, second, zone] = found;
-  const [year, month, day] = [Number(yearText), Number(monthText), Number(dayText)];
-  const monthName = MONTHS[month - 1];
-  if (monthName === undefined) return `There is no month ${monthText}.`;
-  // Day 0 of a month is the last day of the month before.
-  if (day < 1 || day > new Date(Date.UTC(2000 + (year % 400), month, 0)).getUTCDate()) {
-    return `There is no ${day} ${monthName} ${year}.`;
-  }
-  if (hour === undefined) return "The time of day is missing.";
-  if (Number(hour) > 23) return `There is no hour ${hour}: a day ends with 23:59:59, and midnight is 00:00.`;
-  if (Number(minute) > 59) return `There is no minute ${minute}.`;
-  if (second === "60") return "Leap seconds are not counted here: give the second before or after.";
-  if (Number(second ?? 0) > 59) return `There is no second ${second}.`;
-  if (zone === undefined) return "The time zone is missing: add Z for UTC, or as +02:00.";
-  const [, zoneHour, zoneMinute] = /(\d{2}):(\d{2})/.exec(zone) ?? [];
-  return Number(zoneHour ?? 0) > 23 || Number(zoneMinute ?? 0) > 59 ? `There is no time zone ${zone}.` : undefined;
+/** A duration in the largest unit that gives a whole number, as `10min`. */
+export function durationText(ms: number): string {
+  const [unit, unitMs] = Object.entries(UNIT_MS).find(([, each]) => ms % each === 0) ?? ["ms", 1];
+  return `${ms / unitMs}${unit}`;
 }
 
-function refusal(problem = ""): RangeError {
-  const form = "Give a time as 2026-05-04T13:00:00Z, or how long ago as 10m, 2h, 1d.";
-  return new RangeError(problem === "" ? form : `${problem} ${form}`);
+/** Whether the time in `text` depends on the zone of this machine, or on what a word is taken to mean. */
+export const isLocalTime = (text: string): boolean =>
+  /^(\d\d?:|[ty])|^\d{4}-\d\d-\d\d([t ][\d:.,]+)?$/.test(text.trim().toLowerCase());
+
+/** Parses a time; `safefile help --all` lists the forms. Throws RangeError. */
+export function parseWhen(text: string, now: Date, tense: Tense = "past"): Date {
+  try {
+    const then = new Date(timeOf(text.trim(), now.getTime(), tense));
+    if (Number.isNaN(then.getTime())) throw new RangeError(tense === "past" ? "That is too long ago." : "");
+    return then;
+  } catch (error) {
+    throw new RangeError(`${(error as Error).message} ${FORMS[tense]}`.trim());
+  }
+}
+
+function timeOf(text: string, nowMs: number, tense: Tense): number {
+  const sign = tense === "past" ? -1 : 1;
+  const duration = durationOf(tense === "past" ? text.replace(/ ago$/i, "") : text);
+  if (duration !== undefined) return nowMs + sign * duration;
+  const plain = text.toLowerCase();
+  if (plain === "now") return nowMs;
+  // As for git and date.
+  if (plain === "yesterday" || plain === "tomorrow") return nowMs + DAYS_AHEAD[plain]! * DAY_MS;
+  const [head = "", year, month, day, word] = DAY.exec(plain) ?? [];
+  const { clockMs, offsetMs } = clockOf(head && head === plain ? "0:00" : plain.slice(head.length));
+  const at = (dayMs: number): number =>
+    offsetMs === undefined ? localTime(dayMs + clockMs, head === plain) : dayMs + clockMs - offsetMs;
+  if (year) return at(dayOf(Number(year), month!, Number(day)));
+  const shownMs = nowMs + (offsetMs ?? offsetAt(nowMs));
+  const todayMs = Math.floor(shownMs / DAY_MS) * DAY_MS;
+  if (word) return at(todayMs + DAYS_AHEAD[word]! * DAY_MS);
+  return at(sign * (todayMs + clockMs - shownMs) >= 0 ? todayMs : todayMs + sign * DAY_MS);
+}
+
+/** The start of a day in UTC. `Date` would silently read a day that does not exist as another one. */
+function dayOf(year: number, month: string, day: number): number {
+  const name = MONTHS[Number(month) - 1];
+  if (name === undefined) throw new RangeError(`There is no month ${month}.`);
+  const date = new Date(0);
+  date.setUTCFullYear(year, Number(month) - 1, day);
+  if (date.getUTCDate() !== day) throw new RangeError(`There is no ${day} ${name} ${year}.`);
+  return date.getTime();
+}
+
+/** The time since midnight, and how far its zone is ahead of UTC, if it names one. */
+function clockOf(text: string): { clockMs: number; offsetMs?: number } {
+  const [, hour, minute, second = "0", fraction = "", zone] = CLOCK.exec(text) ?? [];
+  if (hour === undefined) throw new RangeError("");
+  if (Number(hour) > 23)
+    throw new RangeError(`There is no hour ${hour}: a day ends with 23:59:59, and midnight is 00:00.`);
+  if (Number(minute) > 59) throw new RangeError(`There is no minute ${minute}.`);
+  if (second === "60") throw new RangeError("Leap seconds are not counted here: give the second before or after.");
+  if (Number(second) > 59) throw new RangeError(`There is no second ${second}.`);
+  const seconds = (Number(hour) * 60 + Number(minute)) * 60 + Number(second);
+  const clockMs = seconds * 1_000 + Number(fraction.padEnd(3, "0").slice(0, 3));
+  if (zone === undefined) return { clockMs };
+  const [, hours = "0", minutes = "0"] = /(\d\d):?(\d\d)?/.exec(zone) ?? [];
+  if (Number(hours) > 23 || Number(minutes) > 59) throw new RangeError(`There is no time zone ${zone}.`);
+  return { clockMs, offsetMs: (zone.startsWith("-") ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000 };
+}
+
+const offsetAt = (ms: number): number => -Math.round(new Date(ms).getTimezoneOffset() * 60_000);
+
+/** When the local clock showed `shownMs`. Daylight saving skips an hour and repeats one, in some zones at midnight. */
+function localTime(shownMs: number, isStartOfDay: boolean): number {
+  const offsets = [...new Set([offsetAt(shownMs - DAY_MS), offsetAt(shownMs + DAY_MS)])];
+  const [first, second] = offsets.map((offset) => shownMs - offset).filter((ms) => ms + offsetAt(ms) === shownMs);
+  if (isStartOfDay) return first ?? shownMs - offsets[0]!;
+  if (first !== undefined && second === undefined) return first;
+  const what = first === undefined ? "skips that time" : "shows that time twice";
+  throw new RangeError(`The local clock ${what}, because of daylight saving. Add a zone, as Z or +02:00.`);
 }

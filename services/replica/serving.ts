@@ -28,6 +28,7 @@ import { Feed } from "../read/watch/feed.js";
 import { Watches } from "../read/watch/watches.js";
 import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
+import { storeMarkOf } from "../volume/store-mark.js";
 import { buildCapturing } from "./capture-jobs.js";
 import { carryingPolicies } from "./carrying-submit.js";
 import type { Engine } from "./engine.js";
@@ -111,6 +112,7 @@ export function serve(
   const on: ApiDependencies = {
     ...engine,
     volumeName,
+    storeMark: storeMarkOf(config.volumeRoot),
     limits: config,
     replica: state,
     aborting: state.aborting,

@@ -11,6 +11,7 @@ import { blank, failed, isFileState, left, type Step, type StepChange } from "./
 import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
+const OTHER_TYPE = "move it away, or restore in place with --delete-extra, which replaces an entry of another type";
 
 /** What a kind of job may do to make room. */
 export interface LayoutRules {
@@ -89,10 +90,11 @@ export class TreeLayout {
     const { path, seen = "" } = step;
     const { mayReplace } = this.rules;
     if (isFileState(seen)) {
-      if (!mayReplace) throw new AlreadyExistsError({ path });
+      if (!mayReplace) throw new AlreadyExistsError({ path }, OTHER_TYPE);
       return [await this.clearing(path, seen, path), { ...step, seen: "" }];
     }
-    if (seen !== "directory" || !mayReplace) throw new PathNotPlainError({ path, what: seen });
+    if (seen !== "directory" || !mayReplace)
+      throw new PathNotPlainError({ path, what: seen }, seen === "directory" ? OTHER_TYPE : undefined);
     const inner = await this.emptying(path, path);
     if (inner) return [...inner, await this.clearing(path, seen, path), { ...step, seen: "" }];
     if (step.change?.undoTo !== undefined) return [left(step, NOT_EMPTY)];
@@ -130,7 +132,7 @@ export class TreeLayout {
       this.types.set(path, type);
       if (type === "directory") continue;
       if (type !== "")
-        throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" });
+        throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" }, OTHER_TYPE);
       const { mode, rights } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
       const change = { kind: "MAKE_DIRECTORY" as const, mode, rights };
       if (mode !== undefined)

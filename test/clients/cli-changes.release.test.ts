@@ -168,7 +168,7 @@ test("wrong usage exits with 2, names the wrong place and sends nothing", async 
     [["chmod", "888", "a"], /octal/],
     [["attr", "a"], /--set, --remove or --mtime/],
     [["attr", "a", "--set", "x"], /key=value/],
-    [["attr", "a", "--mtime", "tomorrow"], /Give a time/],
+    [["attr", "a", "--mtime", "soon"], /Give a time/],
     [["mv", "a", "a"], /another path than the source/],
     [["mv", "/", "b"], /names no file/],
     [["append", "a"], /nothing to add/],

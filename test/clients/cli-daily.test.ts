@@ -27,18 +27,22 @@ after(() => delete process.env.TMPDIR);
 const edit = (name: string, script: string, ...args: string[]) =>
   runHere(["edit", name, ...args], { SAFEFILE_ADDRESS: address, EDITOR: `edit() { ${script}; }; edit` });
 
-test("--help begins with the daily ten, and has every command in a group, on one line", async () => {
-  const { stdout } = await run("--help");
-  const [, daily = ""] = /^Usage.*\n\n[^:]+:[^:]+\nEvery day:\n((?: .*\n)+)/.exec(stdout) ?? [];
-  assert.equal(daily.match(/(?<=^ {2})\S+/gm)?.join(" "), "ls cat get put edit mv rm log diff rollback");
+test("--help fits one screen, and help --all has every command in a group, on one line", async () => {
+  const screen = (await run("--help")).stdout.trimEnd().split("\n");
+  assert.ok(screen.length <= 24 && screen.every(({ length }) => length <= 80), screen.join("\n"));
+  assert.equal((await run("help")).stdout.trimEnd(), screen.join("\n"));
+  const { stdout } = await run("help", "--all");
   assert.doesNotMatch(stdout, /^Others:/m, "add the command to a group in clients/cli/src/commands/help.ts");
   const lines = stdout
     .slice(0, stdout.indexOf("Options of every"))
     .split("\n")
     .filter((line) => line.startsWith(" "));
-  const names = [...commandTree().commands.map((command) => command.name()), "help"];
+  const names = commandTree().commands.map((command) => command.name());
   assert.deepEqual(lines.map((line) => line.split(" ")[2]).sort(), names.sort());
+  assert.match(stdout, /^Paths:.*^Times:.*^Exit codes:/ms);
   assert.match((await run("put", "--help")).stdout, /^Usage: safefile put \[options\] <local> <path>\n.*^Options:/ms);
+  assert.deepEqual(await run("help", "snapshot", "create"), await run("snapshot", "create", "--help"));
+  assert.deepEqual([(await run("help", "restore")).code, (await run("help", "nothing")).code], [0, 2]);
 });
 
 test("put --run writes the output only if every program has succeeded", async () => {
@@ -128,7 +132,7 @@ test("an error says that the path is a directory, a link or a file without histo
     ["mv known made", 4, /made is a directory\..*\n.*write made\//],
     ["put /dev/null found", 2, /found is a directory\..*\n.*write found\//],
     ["diff found", 3, /found is a directory\..*\n.*--from/],
-    ["rollback found 1", 3, /found is a directory\..*\n.*restore found --tree/],
+    ["rollback found 1", 3, /found is a directory\..*\n.*restore found --as-of/],
     ["rollback made 1", 2, /made is a directory/],
     ["log found", 0, /found has no history/],
     ["cat link", 2, /link is a symbolic link to old/],

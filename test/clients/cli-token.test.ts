@@ -34,7 +34,7 @@ async function setUp(t: TestContext, text?: string | Buffer) {
     assert.match(stderr, says);
     assert.deepEqual(await state(), before);
   };
-  return { dir, file, done, callerOf, refused };
+  return { dir, file, token, done, callerOf, refused };
 }
 
 test("a token names its caller from create to revoke, and the file has only its hash", async (t) => {
@@ -92,15 +92,26 @@ test("commands at the same time lose no token, and bring back no revoked one", a
   assert.deepEqual(listed.map(({ name }) => name).sort(), names);
 });
 
+test("a group that no rule names gets a warning", async (t) => {
+  const { dir, token } = await setUp(t);
+  const said = async (name: string, group: string) => (await token("create", name, "--group", group)).stderr;
+  assert.doesNotMatch(await said("a", "readers"), /group/);
+  assert.match(await said("b", "reader"), /Nobody else is in the group reader;.* are: readers/);
+  await writeFile(`${dir}/safefile.yaml`, `policyFile: ${dir}/rules`);
+  await writeFile(`${dir}/rules`, 'permit (principal in Safefile::Group::"writers", action, resource);');
+  assert.doesNotMatch(await said("c", "writers"), /group/);
+  assert.match(await said("d", "readers"), /No rule in \S+rules names the group readers.* are: writers/);
+});
+
 test("a refused command says why, and changes no file", async (t) => {
   const { dir, file, refused } = await setUp(t, `tokens:\n  - ${OLD}\n`);
   await refused(["create", "old", "-o", `${dir}/new`], 4, /has a token already.*--another/);
   await refused(["create", "new", "-o", file], 4, /exists/);
   await refused(["create", "a:b"], 2, /no name/);
   await refused(["create", "new", "--group", "corp/web"], 2, /no name/);
-  for (const when of ["90", "0d", "2020-01-01", "2999-01-01T10:00"])
+  for (const when of ["90", "0d", "2020-01-01", "yesterday"])
     await refused(["create", "new", "--expires", when], 2, /in the future/);
-  await refused(["create", "new", "--expires", "2999-02-31"], 1, /a day that exists/);
+  await refused(["create", "new", "--expires", "2999-02-31"], 2, /no 31 February/);
   await refused(["revoke", "olf"], 3, /has no token "olf"/);
   await refused(["revoke", "old", "--id", "a"], 3, /with the id a/);
   await refused(["revoke", "old", "--profile", "prod"], 2, /--profile has no effect/);

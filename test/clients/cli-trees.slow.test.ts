@@ -55,7 +55,7 @@ test("put -r reports each entry that cannot be sent, sends everything else, and 
   assert.match(people.stderr, /tree\/\.nfs0001: left out: a volume takes no path/);
   assert.match(people.stderr, /tree\/loop: skipped: a symbolic link/);
   assert.match(people.stderr, /1 entry was left out/);
-  assert.match((await run("--help")).stdout, /7 {2}done in part/);
+  assert.match((await run("help", "--all")).stdout, /7 {2}done in part/);
 });
 
 for (const isGone of [false, true])

@@ -10,9 +10,9 @@ import { freePort } from "../support/redis.js";
 import { FakeServer, type Handler } from "./fake-server.js";
 import { fault } from "./fault.js";
 
-test("--help lists commands and exit codes, and wrong usage exits with 2 and a reason", async (t) => {
+test("help --all lists commands and exit codes, and wrong usage exits with 2 and a reason", async (t) => {
   const { run } = await start(t);
-  const help = await run("--help");
+  const help = await run("help", "--all");
   assert.equal(help.code, 0);
   for (const word of [
     "put",
@@ -301,7 +301,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
 
   const started = await run("restore", "t", "--as-of", "1h", "--no-watch");
   assert.equal(started.code, 0);
-  assert.match(started.stdout, /safefile watch-restore R1/);
+  assert.match(started.stdout, /safefile jobs watch R1/);
 
   // A watch that ends without a final state does not count as success.
   assert.equal((await run("watch-restore", "R1")).code, 1);

@@ -56,8 +56,8 @@ exceptions:
     fields: [StatFileRequest.verify, ListFilesRequest.verify]
   - why: The caller fills in the generated message, or an object with its fields.
     fields: [RestorePoints]
-  - why: The console sets it. The clients keep a file's time by a restore.
-    clients: [typescript, python, java, rust]
+  - why: The console and the command set it. These clients keep a file's time by a restore.
+    clients: [python, java, rust]
     fields: [RollbackFileRequest.keep_times]
   - why: The client reads a revision by ReadRevision.
     clients: [typescript, go, python, java]

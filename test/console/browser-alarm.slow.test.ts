@@ -78,7 +78,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     const { stdout } = await status("ops", "share");
     assert.match(
       stdout,
-      /\nlast capture +.*, every 10m\nrestore points +1, made .*\nmirror +last complete .*\nalarms +none is open\n$/,
+      /\nlast capture +.*, every 10min\nrestore points +1, made .*\nmirror +last complete .*\nalarms +none is open\n$/,
     );
   });
 

@@ -31,7 +31,7 @@ export async function followProduction(root: (script: string) => Promise<string>
   await admin(codeOf(PAGE, "add-replica"));
   assert.match(await admin(list), /^admin .* admins\nviewer .* readers\nnext .* readers$/);
 
-  assert.match(await admin("safefile schedules"), /^every 10m +last /);
+  assert.match(await admin("safefile schedules"), /^every 10min +last /);
   await admin("safefile mirror wait");
   assert.notEqual(await root("find /mnt/second/data -type f"), "");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");

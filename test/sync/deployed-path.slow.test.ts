@@ -161,7 +161,7 @@ test("commands read the release of a deployed path, now and in the past, or say 
   assert(!existsSync(`${volume}/www.releases/1`));
   for (const point of ["--snapshot good", `--as-of-operation ${operationId}`])
     assert.match(await ends(0, `cat www/in/index ${point}`), /^one/);
-  assert.match(await ends(4, `restore www --as-of-operation ${operationId}`), /release 1, which is deleted/);
+  assert.match(await ends(0, `restore www --as-of-operation ${operationId} --dry-run`), /restore www.releases\/1\/in/);
   await ends(2, "restore www --tree --snapshot good --include in");
   await ends(0, "restore www --tree --snapshot good --dry-run");
   assert.equal(served("www/in/index"), "three");

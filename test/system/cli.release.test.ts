@@ -41,7 +41,7 @@ test("the commands put, stat, ls, log, cat, rollback and rm lead a file through 
   assert.equal((await run("cat", "docs/note", "--revision", "1")).stdout, "one");
   assert.match((await run("rollback", "docs/note", "1")).stdout, /revision 3, with the content of 1/);
   assert.equal((await run("cat", "docs/note")).stdout, "one");
-  assert.match((await run("rm", "docs/note")).stdout, /undo with `safefile rollback docs\/note 3`/);
+  assert.match((await run("rm", "docs/note")).stdout, /undo with `safefile restore docs\/note --revision 3`/);
   assert.equal((await run("cat", "docs/note")).code, 3);
   assert.equal((await run("rollback", "docs/note", "3")).code, 0);
   const log = jsonLines((await run("--json", "log", "docs/note")).stdout);

@@ -13,6 +13,7 @@ import {
   hex,
   modeText,
   nameOf,
+  secondText,
   sizeText,
   timeText,
   xattrText,
@@ -151,7 +152,7 @@ function longLine(file: FileInfo, name: string): string {
   const type = TYPE_LETTERS[file.type] ?? "?";
   const size = file.type === FileType.FILE ? sizeText(Number(file.sizeBytes)) : "";
   const revision = file.revision > 0n ? `r${file.revision}` : file.externallyChanged ? "outside" : "-";
-  const time = timeText(file.updateTime)?.slice(0, 19) ?? "";
+  const time = secondText(file.updateTime) ?? "";
   const shown = file.linkTarget.length > 0 ? name + arrowText(file) : shortLine(file, name);
   return `${type} ${modeText(file.mode)} ${size.padStart(10)} ${revision.padStart(8)} ${time} ${shown}`;
 }

@@ -1,5 +1,5 @@
-import { type ChangeOptions, type MutationResult, RevisionKind } from "@safefile/client";
-import { type CommandContext, filePath } from "./command-context.js";
+import { type ChangeOptions, type MutationResult, RevisionKind, SafefileError } from "@safefile/client";
+import { type CommandContext, count, filePath } from "./command-context.js";
 import type { Output } from "./output.js";
 import type { RevisionName } from "./revision-name.js";
 import { resultDocument } from "./shown.js";
@@ -13,19 +13,47 @@ export interface ChangeFlags {
   readonly lockId?: string;
 }
 
-/** `rm PATH` */
-export async function rm(
-  context: CommandContext,
-  typed: string,
-  options: ChangeFlags & BatchFlags & { readonly recursive?: boolean },
-): Promise<void> {
+type RmFlags = ChangeFlags & BatchFlags & { readonly recursive?: boolean };
+
+/** `rm PATH…` */
+export async function rm(context: CommandContext, typed: readonly string[], options: RmFlags): Promise<void> {
   const { client, output, signal, timeoutMs } = context;
-  const path = filePath(typed);
+  const [path = "", ...more] = typed.map(filePath);
+  if (more.length > 0) return await removeAll(context, [path, ...more], options);
   if (options.inBatches) return await inBatches(context, { action: "remove", path }, options);
   const recursive = options.recursive ?? false;
   const result = await client.remove(path, { ...changeOptions(options), deadlineMs: timeoutMs, recursive, signal });
   const undo = undoOf(output, path, result);
   await output.result(resultDocument(result), `${path} is deleted${undo === undefined ? "" : `; undo with ${undo}`}`);
+}
+
+/** Deletes several paths in one transaction. */
+async function removeAll(context: CommandContext, paths: readonly string[], options: RmFlags): Promise<void> {
+  const { client, output, signal } = context;
+  const recursive = options.recursive ?? false;
+  const named = new Set(paths);
+  const isBelowAnother = (path: string): boolean =>
+    [...path.matchAll(/\//g)].some(({ index }) => named.has(path.slice(0, index)));
+  const tops = [...named].filter((path) => !recursive || !isBelowAnother(path));
+  const steps = tops.map((path) => ({ action: "remove", path }) as const);
+  const change = { ...changeOptions(options), signal };
+  const { result } = await client
+    .changeTree(
+      steps.map((step) => ({ ...step, recursive })),
+      { ...change, keepFormat: !recursive },
+    )
+    .catch((error: unknown) => {
+      // Some files are no reason to upgrade a volume.
+      if (!recursive && error instanceof SafefileError && error.status === "UNIMPLEMENTED")
+        return client.transaction(steps, change);
+      throw error;
+    });
+  const undo = output.proposal`undo --operation ${result.operationId} --keep-times`;
+  await output.result(
+    { ...resultDocument(result), paths: tops },
+    `${count(named.size, "path")} deleted; undo with ${undo}`,
+  );
+  output.warn(result.warnings);
 }
 
 /** The command that brings back what was deleted. */
@@ -34,7 +62,7 @@ function undoOf(
   path: string,
   { revision, backupRevision, operationId }: MutationResult,
 ): string | undefined {
-  if (backupRevision > 0n) return output.proposal`rollback ${path} ${backupRevision}`;
+  if (backupRevision > 0n) return output.proposal`restore ${path} --revision ${backupRevision}`;
   if (revision?.kind !== RevisionKind.REMOVE_DIRECTORY) return undefined;
   return output.proposal`undo --operation ${operationId} --keep-times`;
 }
@@ -44,19 +72,22 @@ export async function rollback(
   { client, output, signal }: CommandContext,
   typed: string,
   name: RevisionName,
-  options: ChangeFlags,
+  options: ChangeFlags & { readonly dryRun?: boolean; readonly keepTimes?: boolean },
 ): Promise<void> {
   const path = filePath(typed);
   const { path: source = path, number } = name;
-  const { ifRevision, etag, ...change } = { ...changeOptions(options), signal };
+  const { dryRun: validateOnly = false, keepTimes = false } = options;
+  const { ifRevision, etag, ...change } = { ...changeOptions(options), validateOnly, signal };
   const condition = { ...(ifRevision !== undefined && { ifRevision }), ...(etag !== undefined && { etag }) };
   const result = await (source === path
-    ? client.rollback(path, number, { ...change, ...condition })
+    ? client.rollback(path, number, { ...change, ...condition, keepTimes })
     : client.copy(source, path, { ...change, revision: number, overwrite: true, targetPrecondition: condition }));
   const revision = source === path ? number : `${source}@${number}`;
   const undo = result.backupRevision > 0n ? `; revision ${result.backupRevision} holds what was there before` : "";
-  const now = result.revision?.revision;
-  await output.result(resultDocument(result), `${path} is revision ${now}, with the content of ${revision}${undo}`);
+  const line = validateOnly
+    ? `would restore ${path} to revision ${revision}`
+    : `${path} is revision ${result.revision?.revision}, with the content of ${revision}${undo}`;
+  await output.result(resultDocument(result), line);
   output.warn(result.warnings);
 }
 

@@ -2,7 +2,6 @@ import { AddressError, CredentialError, type OutcomeName, ProfileError, Safefile
 import { localReason } from "./local-reason.js";
 import { shellWord, shownName } from "./names.js";
 
-/** Documented in --help and in the README. */
 export const EXIT = {
   ok: 0,
   failed: 1,
@@ -15,17 +14,18 @@ export const EXIT = {
   unprotected: 8,
 } as const;
 
-export const EXIT_HELP = `
-Exit codes:
-  0  done
-  1  failed
-  2  wrong usage, or a path or argument that the service refuses
-  3  not found
-  4  conflict: a precondition did not hold, the path is taken or locked
-  5  the service is unavailable; nothing was changed
-  6  the outcome is unknown; repeat with the same --request-id
-  7  done in part: entries were left out; each is named with the reason
-  8  status --check: something is not protected`;
+/** What each code means, from 0 on. */
+export const EXIT_CODES: readonly string[] = [
+  "done",
+  "failed",
+  "wrong usage, or a path or argument that the service refuses",
+  "not found",
+  "conflict: a precondition did not hold, the path is taken or locked",
+  "the service is unavailable; nothing was changed",
+  "the outcome is unknown; repeat with the same --request-id",
+  "done in part: entries were left out; each is named with the reason",
+  "status --check: something is not protected",
+];
 
 /** An error of the command itself, with its exit code. */
 export class CliError extends Error {

@@ -7,6 +7,7 @@ import { Output, type Streams } from "./output.js";
 import { withRealCause } from "./real-cause.js";
 import { Stdout } from "./stdout.js";
 import { throughDeploys } from "./sync/deployed-path.js";
+import { TypedPaths } from "./typed-paths.js";
 
 interface GlobalOptions {
   readonly volume?: string;
@@ -48,12 +49,15 @@ export class Invocation {
   readonly connected =
     <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>) =>
     (...args: [...A, Command]): Promise<void> =>
-      this.withClient(async (context) => {
-        try {
-          await throughDeploys(context, args, (given) => action(context, ...(given as A)));
-        } catch (error) {
-          throw await withRealCause(error, context, args.at(-1) as Command);
-        }
+      this.withClient((context) => {
+        const command = args.at(-1) as Command;
+        return new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
+          try {
+            await throughDeploys(context, meant, (given) => action(context, ...(given as A)));
+          } catch (error) {
+            throw await withRealCause(error, context, command);
+          }
+        });
       });
 
   /** Opens a client for `work`, and closes it afterwards. */

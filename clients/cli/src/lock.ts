@@ -19,6 +19,7 @@ import { msOf, nameOf, timeText } from "./shown.js";
 export interface LockFlags {
   readonly tree?: boolean;
   readonly shared?: boolean;
+  /** In milliseconds, as `wait` is. */
   readonly ttl?: number;
   readonly wait?: number;
   readonly priority?: number;
@@ -55,8 +56,8 @@ export async function lock(context: CommandContext, typed: readonly string[], fl
 function lockOptions({ ttl, wait, priority, owner, requestId, label }: LockFlags, signal: AbortSignal): LockOptions {
   return {
     signal,
-    ...(ttl === undefined ? {} : { ttlMs: ttl * 1_000 }),
-    ...(wait === undefined ? {} : { lockWaitMs: wait * 1_000 }),
+    ...(ttl === undefined ? {} : { ttlMs: ttl }),
+    ...(wait === undefined ? {} : { lockWaitMs: wait }),
     ...(priority === undefined ? {} : { priority }),
     ...(owner === undefined ? {} : { owner }),
     ...(requestId === undefined ? {} : { requestId }),

@@ -2,7 +2,7 @@ import { type Mirror, type MirrorCounts, SafefileError } from "@safefile/client"
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { Progress } from "./progress.js";
-import { agrees } from "./purge.js";
+import { agrees } from "./question.js";
 import { msOf, sizeText, timeText } from "./shown.js";
 import { uncapturedIn, uncapturedText } from "./uncaptured.js";
 

@@ -6,8 +6,9 @@ import { addArchives } from "./commands/archives.js";
 import { addCapture } from "./commands/capture.js";
 import { addChanges } from "./commands/changes.js";
 import { checkCommandLine } from "./commands/command-line.js";
-import { groupHelp } from "./commands/help.js";
+import { addHelp } from "./commands/help.js";
 import { addHistory } from "./commands/history.js";
+import { addJobs } from "./commands/jobs.js";
 import { addLocks } from "./commands/locks.js";
 import { addMirror } from "./commands/mirror.js";
 import { addReads } from "./commands/reads.js";
@@ -19,7 +20,7 @@ import { addTrees } from "./commands/trees.js";
 import { addVerify } from "./commands/verify.js";
 import { complete } from "./completion/complete.js";
 import { COMPLETE } from "./completion/scripts.js";
-import { EXIT, EXIT_HELP, type Failure, failureOf } from "./failure.js";
+import { EXIT, type Failure, failureOf } from "./failure.js";
 import { Invocation, type Surroundings } from "./invocation.js";
 import { shownLine } from "./names.js";
 import { Output } from "./output.js";
@@ -36,7 +37,7 @@ export async function runCommand(args: readonly string[], around: Surroundings):
   // The parser may give up before it has reached --json.
   const isUsageJson = args.find((word) => word === "--json" || word === "--") === "--json";
   const { command, invocation } = programOf(around, isUsageJson);
-  checkCommandLine(command, args);
+  checkCommandLine(command, args, (line) => invocation.output.note(line));
   try {
     if (args[0] === COMPLETE) await complete(command, invocation, args.slice(1));
     else await command.parseAsync([...args], { from: "user" }).catch(unlessHelp);
@@ -62,17 +63,16 @@ function unlessHelp(error: unknown): void {
 /** Builds the command line. `make docs` makes docs/cli.md from it. With `isUsageJson` it prints no usage errors itself. */
 export function programOf(around: Surroundings, isUsageJson = false) {
   const command = addAccessOptions(new Command("safefile").version(VERSION))
-    .description("Safe file changes on a shared volume: validated, locked, backed up, verified, published at once.")
+    .description("Changes the files of a shared volume safely, keeps their history, and brings them back.")
     .option("--volume <name>", "the volume, when a replica serves several")
     .option(
       "--timeout <duration>",
-      "how long to wait for each answer (30s) and for a stalled transfer (60s), as 500ms, 5s, 2m; watches go on",
+      "how long to wait for each answer (30s) and for a stalled transfer (60s), as 500ms, 5s, 2min; watches go on",
       parseTimeout,
     )
     .option("--json", "print JSON: one document, or one object per line for lists and progress; errors, too")
     .option("--progress", "show progress even when stderr is no terminal")
     .option("--no-progress", "show no progress")
-    .addHelpText("after", EXIT_HELP)
     .exitOverride()
     .configureOutput({
       writeOut: (text) => void invocation.stdout.write(text),
@@ -95,6 +95,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addHistory,
     addSnapshots,
     addRestores,
+    addJobs,
     addArchives,
     addLocks,
     addAgents,
@@ -105,7 +106,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addTokens,
   ])
     add(command, invocation);
-  groupHelp(command);
+  addHelp(command);
   return { command, invocation };
 }
 

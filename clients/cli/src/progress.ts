@@ -30,7 +30,7 @@ export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, re
     : "";
   if (remainingMs === undefined) return rate;
   const seconds = Math.ceil(remainingMs / 1_000);
-  return `${rate} | ${seconds < 120 ? `${seconds}s` : `${Math.round(seconds / 60)}m`} left`;
+  return `${rate} | ${seconds < 120 ? `${seconds}s` : `${Math.round(seconds / 60)}min`} left`;
 }
 
 const BAR = "{label} [{bar}] {percentage}% | {files}{bytes} | {duration_formatted}{pace}";

@@ -1,7 +1,7 @@
-import { createInterface } from "node:readline/promises";
 import { type PurgeRevisionsResponse, RemainingReason } from "@safefile/client";
 import { type CommandContext, count, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { agrees } from "./question.js";
 import { Reasons } from "./reasons.js";
 import { showRemoved } from "./retention.js";
 import { sizeText, timeText } from "./shown.js";
@@ -44,19 +44,6 @@ export async function purge(context: CommandContext, typed: string, flags: Purge
   await show(context, answer, dryRun);
   if (!answer.complete)
     throw new CliError(`The content ${dryRun ? "would not be" : "is not"} gone from all of the store.`, EXIT.partial);
-}
-
-export async function agrees({ output, signal }: CommandContext): Promise<boolean> {
-  // Without `terminal`, Ctrl-C stays a signal.
-  const lines = createInterface({ input: process.stdin, terminal: false });
-  output.ask("This cannot be undone. Type yes to go on:");
-  signal.addEventListener("abort", () => lines.close(), { once: true });
-  try {
-    for await (const line of lines) return line.trim().toLowerCase() === "yes";
-    return false;
-  } finally {
-    lines.close();
-  }
 }
 
 async function show(context: CommandContext, answer: PurgeRevisionsResponse, dryRun: boolean): Promise<void> {

@@ -35,8 +35,11 @@ const FOR_DIRECTORY: Readonly<Record<string, Advice>> = {
     isTarget ? into(output, path, true) : "Move it without a condition on its revision.",
   cp: (output, path, isTarget) => (isTarget ? into(output, path, true) : "Add -r to copy it with all that is in it."),
   diff: () => "Say with --from since when to compare it.",
-  rollback: (output, path) => `${output.proposal`restore ${path} --tree --as-of TIME`} brings a tree back.`,
-  undelete: (output, path) => `${output.proposal`ls ${path} --deleted`} lists what is gone from it.`,
+  rollback: (output, path) => `${output.proposal`restore ${path} --as-of TIME`} brings a directory back.`,
+  undelete: (output, path) =>
+    `${output.proposal`ls ${path} --deleted`} lists what is gone from it, and \`safefile restore\` brings it back.`,
+  restore: (output, path, isTarget) =>
+    isTarget ? into(output, path, true) : "A directory goes back to a point: give --as-of or --snapshot.",
   pin: keep,
   unpin: (output, path) => `${output.proposal`snapshot list ${path}`} shows what keeps states of it.`,
   purge: () => "Add -r for the files below it.",
@@ -79,24 +82,32 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
     const typed = command.args[command.registeredArguments.findIndex((each) => names.includes(each.name()))];
     return typed && volumePath(typed);
   };
-  const path = metadata.path ?? operand("path", "source");
+  const path = metadata.path ?? operand("path", "paths", "source");
   const wantsRevision =
     reason === "BACKUP_VERSION" ||
     (reason === "ARGUMENT_INVALID" && /\bhas no (content|revisions)\b/.test(metadata.problem ?? "")) ||
     (reason === "PRECONDITION_FAILED" && metadata.condition === "if_revision");
-  const isObstacle = reason === "PATH_INVALID" && metadata.what !== undefined;
+  const isObstacle =
+    (reason === "PATH_INVALID" && metadata.what !== undefined) ||
+    (reason === "DIRECTORY_NOT_EMPTY" && command.name() === "rm");
   if (!path || !(wantsRevision || isObstacle || reason === "ALREADY_EXISTS")) return undefined;
   const file = await context.client.stat(path, { signal }).catch((failure: unknown) => {
     if (!isReason(failure, "PATH_NOT_FOUND")) throw failure;
   });
   if (!file) {
+    if (await wasDirectory(context, path))
+      return { sentence: `${path} was a directory.`, advice: `${output.proposal`restore ${path}`} brings it back.` };
     if (reason !== "BACKUP_VERSION" || (await hasRevisions(context, path, signal))) return undefined;
     const advice = "Check the path. What other programs delete can come back only if it was captured before.";
     return { sentence: `Nothing is at ${path}, and it has no history.`, advice };
   }
   if (file.type === FileType.DIRECTORY) {
-    const advice = FOR_DIRECTORY[command.name()]!(output, path, path === operand("target"));
+    const advice = FOR_DIRECTORY[command.name()]!(output, path, [operand("target"), command.opts().to].includes(path));
     return { sentence: `${path} is a directory.`, advice };
+  }
+  if (command.name() === "undelete" && reason === "ALREADY_EXISTS") {
+    const advice = `${output.proposal`restore ${path} --revision NUMBER`} brings back a revision from ${output.proposal`log ${path}`}.`;
+    return { sentence: `${path} exists already.`, advice };
   }
   return wantsRevision ? noRevision(file, reason === "PRECONDITION_FAILED", output) : undefined;
 }
@@ -110,6 +121,14 @@ function noRevision({ path, type, revision, externallyChanged }: FileInfo, isCon
     ? `Read it again, and give --etag from ${output.proposal`stat ${path}`}.`
     : `${output.proposal`capture ${path}`} protects it from now on. Its earlier contents are not known.`;
   return { sentence, advice };
+}
+
+async function wasDirectory({ client, signal }: CommandContext, path: string): Promise<boolean> {
+  const first = await client.history
+    .deleted(path, { signal })
+    .next()
+    .catch(() => undefined);
+  return first?.done === false && (first.value.path !== path || first.value.type === FileType.DIRECTORY);
 }
 
 const hasRevisions = ({ client }: CommandContext, path: string, signal: AbortSignal): Promise<boolean> =>

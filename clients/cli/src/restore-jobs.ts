@@ -25,7 +25,7 @@ export async function restores(
   const { client, output, signal } = context;
   if (restoreId !== undefined) return await show(context, await client.getRestore(restoreId, { signal }));
   for await (const each of client.restores({ activeOnly: active, signal }))
-    await output.item(documentOf(each), lineOf(each));
+    await output.item(restoreDocument(each), lineOf(each));
 }
 
 /** `cancel-restore RESTORE_ID`. It returns when the job has ended, so that an undo can follow. */
@@ -44,7 +44,7 @@ async function show({ output }: CommandContext, restore: Restore): Promise<void>
   const { progress, request, error, failures } = restore;
   const sums = `${summary(progress, request?.dryRun ?? false)}${paceText(countsOf(progress))}`;
   await output.result(
-    documentOf(restore),
+    restoreDocument(restore),
     lineOf(restore),
     sums,
     ...remarksOn(progress, request?.dryRun ?? false),
@@ -55,7 +55,7 @@ async function show({ output }: CommandContext, restore: Restore): Promise<void>
 
 const kindOf = ({ request }: Restore): string => (request?.point.case ? KINDS[request.point.case] : "import");
 
-function documentOf(restore: Restore) {
+export function restoreDocument(restore: Restore) {
   const { restoreId, request, progress, identity, incarnation, takeovers } = restore;
   return {
     restoreId,

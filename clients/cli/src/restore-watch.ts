@@ -13,7 +13,7 @@ export async function followJob(
 ): Promise<RestoreProgress> {
   const { client, output, signal } = context;
   const bar = new Progress(output, label, context.progress);
-  const again = `watch it again with ${output.proposal`watch-restore ${restoreId}`}, or stop it with ${output.proposal`cancel-restore ${restoreId}`}`;
+  const again = `watch it again with ${output.proposal`jobs watch ${restoreId}`}, or stop it with ${output.proposal`jobs cancel ${restoreId}`}`;
   let last: RestoreProgress | undefined;
   try {
     for await (const { event, cursor: seen } of client.watchRestore(restoreId, { ...options, signal })) {

@@ -42,21 +42,32 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
 /** A dry run only counts these, so that its lines are the changes. */
 const QUIET: ReadonlySet<RestoreAction> = new Set([RestoreAction.UNCHANGED, RestoreAction.KEPT]);
 
-/** `restore PATH` */
-export async function restore(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
+/** `restore PATH` with a point. The service tells whether the path is or was a directory. */
+export async function restoreAt(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
   const { client, signal } = context;
+  if (flags.deleteExtra && (flags.to !== undefined || flags.overwrite === "never"))
+    throw new CliError(
+      "--delete-extra goes neither with --to nor with --overwrite never. Nothing was done.",
+      EXIT.usage,
+    );
   const targetPath = flags.to === undefined ? "" : volumePath(flags.to);
   // To the service an empty target means "in place".
   if (flags.to !== undefined && targetPath === "")
     throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
-  const exclude = await treeExcludes(context, volumePath(typed), flags);
-  const options = { ...flags, exclude, asOf: pointOf(flags), targetPath, signal };
-  const started = await client.startRestore(volumePath(typed), options).catch((error: unknown) => {
-    const isDirectory = error instanceof SafefileError && error.metadata.field === "tree";
-    throw isDirectory ? new CliError(`${typed} is a directory: --tree restores all that is in it.`, EXIT.usage) : error;
+  const path = volumePath(typed);
+  const exclude = await treeExcludes(context, path, flags);
+  const start = (tree: boolean) =>
+    client.startRestore(path, { ...flags, tree, exclude, asOf: asOfFrom(flags)!, targetPath, signal });
+  const started = await start(path === "" || isAboutTree(flags)).catch((error: unknown) => {
+    if (error instanceof SafefileError && error.metadata.field === "tree") return start(true);
+    throw error;
   });
   await showStarted(context, started, flags);
 }
+
+/** Whether an option is given that only a directory takes. */
+const isAboutTree = ({ tree, include, exclude, excludeFrom, deleteExtra }: RestoreFlags): boolean =>
+  Boolean(tree || include || exclude || excludeFrom || deleteExtra);
 
 /** `apply-plan PLAN_ID` */
 export async function applyPlan(
@@ -78,7 +89,7 @@ async function showStarted(
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(
       { restoreId, state },
-      `restore ${restoreId} is ${state}; see ${output.proposal`watch-restore ${restoreId}`}`,
+      `restore ${restoreId} is ${state}; see ${output.proposal`jobs watch ${restoreId}`}`,
     );
     return;
   }
@@ -146,12 +157,6 @@ export const HIDDEN = "Paths that you may not read are not named; the audit trai
 const NOTHING =
   "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point. " +
   "`safefile log` shows since when a file has revisions; --include takes names relative to the path.";
-
-function pointOf(flags: RestoreFlags) {
-  const asOf = asOfFrom(flags);
-  if (asOf) return asOf;
-  throw new CliError("Give the point to go back to with --as-of, --as-of-operation or --snapshot.", EXIT.usage);
-}
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {
   const [done, planned] = VERBS[item.action] ?? [

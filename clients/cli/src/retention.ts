@@ -1,5 +1,6 @@
 import type { PolicyFields, RetentionPolicy, RevisionRange } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
+import { durationText } from "#services/model/when.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { isKnown, literalPath } from "./known-path.js";
@@ -8,7 +9,6 @@ import { sizeText } from "./shown.js";
 
 const COUNTS = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"] as const;
 /** Largest first. */
-const SECONDS = { y: 365 * 86_400, w: 7 * 86_400, d: 86_400, h: 3_600, min: 60, s: 1 };
 const BYTES = { TiB: 2 ** 40, TB: 1e12, GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 2 ** 10, kB: 1e3, B: 1 };
 
 export type RuleFlags = Readonly<
@@ -141,27 +141,16 @@ function flagsOf(policy: RetentionPolicy): string[] {
   const { keepAll, keepWithinSeconds, keepBytes, keepDeletedSeconds } = policyDocument(policy);
   return [
     keepAll ? "--keep-all" : "",
-    keepWithinSeconds ? `--keep-within ${inUnit(Math.ceil(keepWithinSeconds), SECONDS)}` : "",
+    keepWithinSeconds ? `--keep-within ${durationText(Math.ceil(keepWithinSeconds) * 1_000)}` : "",
     ...COUNTS.map((name) => (policy[name] ? `--keep-${name.slice(4).toLowerCase()} ${policy[name]}` : "")),
     keepBytes ? `--keep-size ${inUnit(keepBytes, BYTES)}` : "",
-    keepDeletedSeconds ? `--keep-deleted ${inUnit(Math.ceil(keepDeletedSeconds), SECONDS)}` : "",
+    keepDeletedSeconds ? `--keep-deleted ${durationText(Math.ceil(keepDeletedSeconds) * 1_000)}` : "",
   ].filter((flag) => flag !== "");
 }
 
 function inUnit(amount: number, units: Readonly<Record<string, number>>): string {
   const [unit, size] = Object.entries(units).find(([, each]) => amount % each === 0) ?? ["", 1];
   return `${amount / size}${unit}`;
-}
-
-/** Parses `36h` or `1d12h` into seconds. restic and borg read `6m` as months; as minutes it would delete the history. */
-export function parseKeepWithin(text: string): number {
-  if (/\dm(?![a-z])/i.test(text))
-    throw new InvalidArgumentError("m could mean minutes or months: write 10min, or days as 180d.");
-  const part = /(\d{1,9})(min|[shdwy])/g;
-  let seconds = 0;
-  for (const [, number, unit] of text.matchAll(part)) seconds += Number(number) * SECONDS[unit as keyof typeof SECONDS];
-  if (seconds > 0 && text.replace(part, "") === "") return seconds;
-  throw new InvalidArgumentError("Give a duration as 10min, 36h, 30d, 8w or 1y.");
 }
 
 /** Parses `500MiB`, `1.5GB` or `2G` into bytes. A letter alone is a binary unit, as for `du`. */

@@ -234,6 +234,9 @@ export function timeText(time: WireTime | undefined): string | null {
   return new Date(msOf(time)).toISOString();
 }
 
+/** The same to the second, for lists. */
+export const secondText = (time: WireTime | undefined): string | undefined => timeText(time)?.replace(/\.\d+Z$/, "Z");
+
 /** Whole milliseconds since 1970. */
 export function msOf({ seconds, nanos }: WireTime): number {
   return Number(seconds) * 1_000 + Math.floor(nanos / 1_000_000);

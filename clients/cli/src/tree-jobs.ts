@@ -19,7 +19,7 @@ export async function inBatches(context: CommandContext, work: TreeWork, flags: 
   const { client, output, signal } = context;
   const { requestId, lockId, label: labels, watch = true } = flags;
   const { jobId } = await client.treeJobs.start(work, { requestId, lockId, labels, signal });
-  const line = `started job ${jobId}; follow it with ${output.proposal`watch-tree-job ${jobId}`}`;
+  const line = `started job ${jobId}; follow it with ${output.proposal`jobs watch ${jobId}`}`;
   await output.item({ event: "started", jobId }, watch ? undefined : line);
   if (watch) await watchTreeJob(context, jobId);
 }
@@ -30,7 +30,7 @@ export async function watchTreeJob(context: CommandContext, jobId: string): Prom
   const job = await follow(context, jobId);
   const { state, batchesDone } = job.progress ?? {};
   const isDone = state === TreeJobState.SUCCEEDED;
-  await output.item({ event: "end", ...documentOf(job) }, isDone ? resultOf(output, job) : undefined);
+  await output.item({ event: "end", ...treeJobDocument(job) }, isDone ? resultOf(output, job) : undefined);
   output.warn(job.progress?.warnings);
   if (isDone) return;
   const details = job.error ? [`${batchesDone ? "The next batch failed: " : ""}${job.error.message}`] : [];
@@ -47,7 +47,7 @@ export async function treeJobs(
   output.onlyPrints();
   if (jobId !== undefined) return await show(output, await client.treeJobs.get(jobId, { signal }));
   for await (const job of client.treeJobs.list({ activeOnly: active, signal }))
-    await output.item(documentOf(job), lineOf(job));
+    await output.item(treeJobDocument(job), lineOf(job));
 }
 
 /** `cancel-tree-job JOB_ID`. It returns when the job has ended. */
@@ -60,7 +60,7 @@ export async function cancelTreeJob({ client, output, signal }: CommandContext, 
 /** Shows the progress of a job, and returns it when it has ended. */
 async function follow(context: CommandContext, jobId: string): Promise<TreeJob> {
   const { client, output, signal } = context;
-  const again = `watch it again with ${output.proposal`watch-tree-job ${jobId}`}, or stop it with ${output.proposal`cancel-tree-job ${jobId}`}`;
+  const again = `watch it again with ${output.proposal`jobs watch ${jobId}`}, or stop it with ${output.proposal`jobs cancel ${jobId}`}`;
   let bar: Progress | undefined;
   let last: TreeJob | undefined;
   try {
@@ -85,12 +85,12 @@ async function follow(context: CommandContext, jobId: string): Promise<TreeJob> 
 function show(output: Output, job: TreeJob): Promise<void> {
   output.warn(job.progress?.warnings);
   const result = job.progress?.state === TreeJobState.RUNNING ? [] : [resultOf(output, job)];
-  return output.result(documentOf(job), lineOf(job), ...result, ...(job.error ? [job.error.message] : []));
+  return output.result(treeJobDocument(job), lineOf(job), ...result, ...(job.error ? [job.error.message] : []));
 }
 
 const actionOf = ({ request }: TreeJob): string => nameOf(TreeJobAction, request?.action ?? 0).toLowerCase();
 
-function documentOf(job: TreeJob) {
+export function treeJobDocument(job: TreeJob) {
   const { jobId, request, progress, identity, incarnation, takeovers } = job;
   return {
     jobId,
@@ -112,14 +112,14 @@ function documentOf(job: TreeJob) {
 }
 
 function lineOf(job: TreeJob): string {
-  const { jobId, createTime, state, entriesDone, entriesTotal, action, path = "", target } = documentOf(job);
+  const { jobId, createTime, state, entriesDone, entriesTotal, action, path = "", target } = treeJobDocument(job);
   const what = `${action} ${shownName(path)}${target ? ` to ${shownName(target)}` : ""}`;
   return `${jobId}  ${createTime}  ${state.padEnd(10)}${`${entriesDone}/${entriesTotal}`.padStart(17)}  ${what}`;
 }
 
 /** What a job that has ended has done, and how to go on or back. */
 function resultOf(output: Output, job: TreeJob): string {
-  const { jobId, action, path = "", target, entriesDone, entriesTotal, batchesDone } = documentOf(job);
+  const { jobId, action, path = "", target, entriesDone, entriesTotal, batchesDone } = treeJobDocument(job);
   const label = `tree-job=${jobId}`;
   const tree = treeAround(path, target ?? path);
   const undo = tree

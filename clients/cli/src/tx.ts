@@ -2,9 +2,11 @@ import path from "node:path";
 import type { TransactionChange, TransactionStep } from "@safefile/client";
 import { changeOptions } from "./change.js";
 import { type CommandContext, count } from "./command-context.js";
+import { ServedVolume } from "./host-volume.js";
 import { readDocument } from "./local-content.js";
 import { fileDocument, resultDocument, revisionDocument } from "./shown.js";
 import { readSteps } from "./steps.js";
+import { absoluteMeant } from "./typed-paths.js";
 
 export interface TxFlags {
   readonly requestId?: string;
@@ -15,7 +17,9 @@ export interface TxFlags {
 /** `tx FILE` */
 export async function tx(context: CommandContext, local: string, options: TxFlags): Promise<void> {
   const { client, output, signal, now } = context;
-  const steps = await readSteps(await readDocument(local, signal), local === "-" ? "." : path.dirname(local), now());
+  const document = await readDocument(local, signal);
+  await replaceHostPaths(context, document);
+  const steps = await readSteps(document, local === "-" ? "." : path.dirname(local), now());
   const validateOnly = options.dryRun ?? false;
   const { result, items } = await client.transaction(steps, { ...changeOptions(options), validateOnly, signal });
   const said = validateOnly
@@ -24,6 +28,14 @@ export async function tx(context: CommandContext, local: string, options: TxFlag
   const lines = validateOnly ? steps.flatMap(plannedLine) : items.map((item, at) => lineOf(steps[at]!, item));
   await output.result({ ...resultDocument(result), items: items.map(documentOf) }, ...lines, said);
   output.warn(result.warnings);
+}
+
+/** `readSteps` reports what is wrong with the document. */
+async function replaceHostPaths(context: CommandContext, document: unknown): Promise<void> {
+  const volume = new ServedVolume(context);
+  for (const step of Array.isArray(document) ? document : [])
+    for (const name of ["path", "target"])
+      if (typeof step?.[name] === "string") step[name] = await absoluteMeant(context, volume, step[name]);
 }
 
 /** A check changes nothing, so it is only counted. */

@@ -1,24 +1,54 @@
+/** The parsers of options that take a time or a duration. */
 import { InvalidArgumentError } from "commander";
-import { parseWhen as parseTime, UNIT_MS } from "#services/model/when.js";
+import { durationOf, parseWhen as parseTime, type Tense } from "#services/model/when.js";
 
 /** Timers of Node hold no more than 24 days. */
 const TIMEOUT_MS_MAX = 24 * 86_400_000;
+/** About the longest duration of the API. */
+const KEEP_MS_MAX = 1e14;
 
-/** Parses a time in the past: RFC 3339 with a zone, or how long ago, as `10m`, `1h30m` or `2d ago`. */
-export function parseWhen(text: string, now: Date): Date {
+export function parseWhen(text: string, now: Date, tense?: Tense): Date {
   try {
-    return parseTime(text, now);
+    return parseTime(text, now, tense);
   } catch (error) {
     throw new InvalidArgumentError((error as Error).message);
   }
 }
 
-/** Parses a length of time into milliseconds: `500ms`, `1.5s`, `1m30s`, or a number of seconds. */
-export function parseTimeout(text: string): number {
-  const part = /(\d+(?:\.\d+)?)(ms|[smhd])/g;
-  const withUnit = /^[\d.]+$/.test(text) ? `${text}s` : text;
-  let ms = 0;
-  for (const [, count, unit] of withUnit.matchAll(part)) ms += Number(count) * UNIT_MS[unit!]!;
-  if (withUnit.replace(part, "") === "" && ms >= 1 && ms <= TIMEOUT_MS_MAX) return Math.round(ms);
-  throw new InvalidArgumentError("Give a duration from 1ms to 24d, as 500ms, 5s, 2m.");
+/** Parses a time in the future, or how long it is until then. */
+export function parseEnd(text: string, now: Date): Date {
+  const end = parseWhen(text, now, "future");
+  if (end > now) return end;
+  throw new InvalidArgumentError("That is over. Give a time in the future, or a duration as 12h or 90d.");
+}
+
+/** Parses a duration within bounds into milliseconds. `forms` completes "Give …". */
+export function parseDuration(text: string, msMin: number, msMax: number, forms: string): number {
+  const ms = durationOf(text);
+  if (ms !== undefined && ms >= msMin && ms <= msMax) return ms;
+  throw new InvalidArgumentError(`Give ${forms}.`);
+}
+
+/** For the options that also take a number of seconds. */
+export const withUnit = (text: string): string => (/^[\d.]+$/.test(text) ? `${text}s` : text);
+
+export const parseTimeout = (text: string): number =>
+  parseDuration(withUnit(text), 1, TIMEOUT_MS_MAX, "a duration from 1ms to 24d, as 500ms, 5s, 2min");
+
+/** restic and borg read `6m` as months; as minutes it would delete the history. Beside hours or seconds it is clear. */
+function refuseMonths(text: string): void {
+  if (/\d ?m(?![a-z])/i.test(text.replace(/h ?[\d.]+ ?m|m ?[\d.]+ ?s/, "")))
+    throw new InvalidArgumentError("m could mean minutes or months: write 10min, or days as 180d.");
+}
+
+/** Parses how long something is kept into whole seconds. */
+export function parseKeepWithin(text: string): number {
+  refuseMonths(text);
+  return Math.ceil(parseDuration(text, 1, KEEP_MS_MAX, "a duration as 10min, 36h, 30d, 8w or 1y") / 1_000);
+}
+
+/** The same, or the time until which it is kept. */
+export function parseLifetime(text: string, now: Date): number {
+  refuseMonths(text);
+  return Math.ceil((parseEnd(text, now).getTime() - now.getTime()) / 1_000);
 }

@@ -199,9 +199,14 @@ type GetVersionResponse struct {
 	// True when the caller has the right `administer`.
 	MayAdminister bool `protobuf:"varint,3,opt,name=may_administer,json=mayAdminister,proto3" json:"may_administer,omitempty"`
 	// True when the replica has a mirror, and the caller may ask GetMirror about it.
-	HasMirror     bool `protobuf:"varint,4,opt,name=has_mirror,json=hasMirror,proto3" json:"has_mirror,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HasMirror bool `protobuf:"varint,4,opt,name=has_mirror,json=hasMirror,proto3" json:"has_mirror,omitempty"`
+	// The inode number of the volume's directory ".safefile". By it a client tells whether a directory of its own host is
+	// this volume.
+	StoreInode uint64 `protobuf:"varint,5,opt,name=store_inode,json=storeInode,proto3" json:"store_inode,omitempty"`
+	// When that directory was made. Unset where the file system does not tell.
+	StoreCreateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=store_create_time,json=storeCreateTime,proto3" json:"store_create_time,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetVersionResponse) Reset() {
@@ -260,6 +265,20 @@ func (x *GetVersionResponse) GetHasMirror() bool {
 		return x.HasMirror
 	}
 	return false
+}
+
+func (x *GetVersionResponse) GetStoreInode() uint64 {
+	if x != nil {
+		return x.StoreInode
+	}
+	return 0
+}
+
+func (x *GetVersionResponse) GetStoreCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StoreCreateTime
+	}
+	return nil
 }
 
 // The volume to report on.
@@ -2635,13 +2654,16 @@ var File_safefile_v1_admin_service_proto protoreflect.FileDescriptor
 const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
 	"\x1fsafefile/v1/admin_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18safefile/v1/common.proto\x1a\x18safefile/v1/errors.proto\"\x13\n" +
-	"\x11GetVersionRequest\"\x9b\x01\n" +
+	"\x11GetVersionRequest\"\x84\x02\n" +
 	"\x12GetVersionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12%\n" +
 	"\x0ereadable_paths\x18\x02 \x03(\tR\rreadablePaths\x12%\n" +
 	"\x0emay_administer\x18\x03 \x01(\bR\rmayAdminister\x12\x1d\n" +
 	"\n" +
-	"has_mirror\x18\x04 \x01(\bR\thasMirror\"\x84\x01\n" +
+	"has_mirror\x18\x04 \x01(\bR\thasMirror\x12\x1f\n" +
+	"\vstore_inode\x18\x05 \x01(\x04R\n" +
+	"storeInode\x12F\n" +
+	"\x11store_create_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0fstoreCreateTime\"\x84\x01\n" +
 	"\x10GetReportRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12%\n" +
@@ -2936,80 +2958,81 @@ var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(*DrainReplicaResponse)(nil),    // 26: safefile.v1.DrainReplicaResponse
 	nil,                             // 27: safefile.v1.ResultSummary.ReasonsEntry
 	nil,                             // 28: safefile.v1.GetReportResponse.IncidentsEntry
-	(*durationpb.Duration)(nil),     // 29: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
+	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 30: google.protobuf.Duration
 	(*Incident)(nil),                // 31: safefile.v1.Incident
 	(ErrorReason)(0),                // 32: safefile.v1.ErrorReason
 	(Outcome)(0),                    // 33: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	29, // 0: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
-	5,  // 1: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
-	27, // 2: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
-	6,  // 3: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
-	6,  // 4: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
-	5,  // 5: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
-	5,  // 6: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
-	30, // 7: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
-	7,  // 8: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
-	0,  // 9: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	30, // 10: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	30, // 11: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
-	7,  // 12: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
-	10, // 13: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
-	29, // 14: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
-	29, // 15: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
-	29, // 16: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	30, // 17: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
-	29, // 18: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
-	30, // 19: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	12, // 20: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	9,  // 21: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	11, // 22: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	30, // 23: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
-	7,  // 24: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
-	6,  // 25: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
-	6,  // 26: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
-	29, // 27: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
-	8,  // 28: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
-	28, // 29: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
-	1,  // 30: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 31: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 32: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	30, // 33: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	1,  // 34: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	31, // 35: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	15, // 36: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	16, // 37: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	21, // 38: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	17, // 39: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	18, // 40: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	30, // 41: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 42: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	30, // 43: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	32, // 44: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	33, // 45: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	21, // 46: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	30, // 47: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	30, // 48: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	29, // 49: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	4,  // 50: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	14, // 51: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	20, // 52: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	23, // 53: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	25, // 54: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	2,  // 55: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	13, // 56: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	19, // 57: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	22, // 58: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	24, // 59: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	26, // 60: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	3,  // 61: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	56, // [56:62] is the sub-list for method output_type
-	50, // [50:56] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	29, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
+	30, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	5,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
+	27, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	6,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
+	6,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
+	5,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
+	5,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
+	29, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	7,  // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
+	0,  // 10: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
+	29, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	29, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	7,  // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
+	10, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
+	30, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
+	30, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
+	30, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	29, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	30, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	29, // 20: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	12, // 21: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	9,  // 22: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	11, // 23: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	29, // 24: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	7,  // 25: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	6,  // 26: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	6,  // 27: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	30, // 28: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	8,  // 29: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	28, // 30: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	1,  // 31: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 32: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 33: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	29, // 34: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	1,  // 35: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	31, // 36: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	15, // 37: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	16, // 38: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	21, // 39: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	17, // 40: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	18, // 41: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	29, // 42: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	29, // 43: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	29, // 44: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	32, // 45: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	33, // 46: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	21, // 47: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	29, // 48: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	29, // 49: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	30, // 50: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	4,  // 51: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	14, // 52: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	20, // 53: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	23, // 54: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	25, // 55: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	2,  // 56: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	13, // 57: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	19, // 58: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	22, // 59: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	24, // 60: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	26, // 61: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	3,  // 62: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	57, // [57:63] is the sub-list for method output_type
+	51, // [51:57] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }

@@ -17,6 +17,7 @@ import type {
   PolicyFields,
   PurgeOptions,
   RestoresOptions,
+  RollbackOptions,
   SetRetentionOptions,
   UndeleteOptions,
   VerifyMirrorOptions,
@@ -182,11 +183,12 @@ export abstract class HistoryCalls {
   }
 
   /** Makes the content of an earlier revision the live file, as a new revision. */
-  async rollback(path: string, revision: number | bigint, options: ChangeOptions = {}): Promise<MutationResult> {
+  async rollback(path: string, revision: number | bigint, options: RollbackOptions = {}): Promise<MutationResult> {
     const { result } = await this.calling(options).change(methods().rollbackFile, options, (carried) => ({
       ...carried,
       path,
       revision: BigInt(revision),
+      keepTimes: options.keepTimes ?? false,
     }));
     return present(result);
   }

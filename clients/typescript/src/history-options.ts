@@ -14,6 +14,11 @@ export interface DiffOptions extends CallOptions {
   readonly contextLines?: number;
 }
 
+export interface RollbackOptions extends ChangeOptions {
+  /** Also gives the file the modification time of that revision. Replicas up to version 0.3.0 ignore this. */
+  readonly keepTimes?: boolean;
+}
+
 export interface UndeleteOptions extends ChangeOptions {
   /** Default: the newest revision with content. */
   readonly revision?: number | bigint;

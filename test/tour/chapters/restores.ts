@@ -19,15 +19,27 @@ export const restores: Chapter = {
     await shows("shop", wrecked);
   },
 
+  "directories are deleted together by their paths on the host, and one comes back by its name": async (visit) => {
+    const { run, outside, shows, stage } = visit;
+    await outside("chaff", "echo a > a");
+    const tree = await outside("grain", "mkdir sub; echo b > sub/b");
+    await run(["rm", "-r", ...["chaff", "grain"].map((name) => `${stage.root(0)}/${name}`)], { host: 0 });
+    const { restoreId } = (await run("restore grain --keep-times --no-watch --json")).json;
+    await run(`jobs watch ${restoreId}`);
+    await shows("grain", tree);
+    assert.match((await run("help restore")).stdout, /--revision/);
+  },
+
   "a restore that waits for a lock is cancelled": async ({ run, shows, outside }) => {
     const { operationId } = (await run("put - drafts/plan --json", { stdin: "old\n" })).json;
     const tree = await outside("drafts", "echo new > plan");
     const { lockId } = (await run("lock drafts --tree --ttl 600 --json")).json;
     const { restoreId } = (await run(`restore drafts --tree --as-of-operation ${operationId} --no-watch --json`)).json;
+    await run(`jobs cancel ${restoreId}`);
     await run(`cancel-restore ${restoreId}`);
-    await run(`watch-restore ${restoreId}`, { code: 1 });
+    await run(`jobs watch ${restoreId}`, { code: 1 });
     await run(`unlock ${lockId}`);
-    assert.equal((await run("restores --json")).lines.find((job) => job.restoreId === restoreId).state, "cancelled");
+    assert.equal((await run("jobs list --json")).lines.find((job) => job.jobId === restoreId).state, "cancelled");
     await shows("drafts", tree);
   },
 };

@@ -34,7 +34,7 @@ export async function capture(context: CommandContext, typed: string | undefined
   if (flags.dryRun) return await dryRun(context, path, exclude);
   const { captureId, request } = await client.captures.start(path, { exclude, requestId, labels, signal });
   noteStored(context, request?.exclude ?? [], exclude);
-  const line = `started capture ${captureId}; follow it with ${output.proposal`watch-capture ${captureId}`}`;
+  const line = `started capture ${captureId}; follow it with ${output.proposal`jobs watch ${captureId}`}`;
   await output.item({ event: "started", captureId }, flags.watch ? undefined : line);
   if (flags.watch) await watchCapture(context, captureId);
 }
@@ -59,7 +59,7 @@ export async function watchCapture(context: CommandContext, captureId: string): 
 /** Shows the room that a capture may need, then its progress. Returns it when it has ended. */
 async function follow(context: CommandContext, captureId: string): Promise<Capture> {
   const { client, output, signal } = context;
-  const again = `watch it again with ${output.proposal`watch-capture ${captureId}`}, or stop it with ${output.proposal`cancel-capture ${captureId}`}`;
+  const again = `watch it again with ${output.proposal`jobs watch ${captureId}`}, or stop it with ${output.proposal`jobs cancel ${captureId}`}`;
   let bar: Progress | undefined;
   let last: Capture | undefined;
   try {

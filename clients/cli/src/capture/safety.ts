@@ -91,7 +91,7 @@ async function treesPart(
     ...shown.map((tree) => (trees.length > 1 || tree.path !== path ? `${treeText(tree.path)}: ` : "") + text(tree)),
     ...(trees.length > shown.length ? [`and ${trees.length - shown.length} more, which --json lists`] : []),
   ];
-  const advice = `${output.proposal`capture ${path} --every 10m --keep-daily 7`} stores a schedule`;
+  const advice = `${output.proposal`capture ${path} --every 10min --keep-daily 7`} stores a schedule`;
   return {
     document: { trees: trees.map(treeDocument) },
     lines: [

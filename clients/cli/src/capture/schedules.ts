@@ -1,16 +1,11 @@
 import { type CaptureSchedule, CaptureState, type ScheduleOptions } from "@safefile/client";
+import { durationText } from "#services/model/when.js";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import { msOf, nameOf, timeText } from "../shown.js";
 import { excludeText } from "../tree-excludes.js";
 import { captureDocument, treeText } from "./shown.js";
-
-const UNITS = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["m", 60_000],
-] as const;
 
 const RULES = ["last", "hourly", "daily", "weekly", "monthly"] as const;
 
@@ -52,7 +47,7 @@ export async function schedule(
 export async function schedules({ client, output, signal }: CommandContext): Promise<void> {
   const found = await client.captures.schedules({ signal });
   await output.items(found, documentOf, lineOf);
-  if (found.length === 0) output.note(`There is no schedule. ${output.proposal`capture --every 10m`} stores one.`);
+  if (found.length === 0) output.note(`There is no schedule. ${output.proposal`capture --every 10min`} stores one.`);
 }
 
 /** `unschedule [PATH]` */
@@ -69,11 +64,7 @@ export async function unschedule({ client, output, signal }: CommandContext, typ
   );
 }
 
-export function intervalText({ interval }: CaptureSchedule): string {
-  const ms = interval ? msOf(interval) : 0;
-  const [unit, unitMs] = UNITS.find(([, each]) => ms % each === 0) ?? ["s", 1_000];
-  return `${ms / unitMs}${unit}`;
-}
+export const intervalText = ({ interval }: CaptureSchedule): string => durationText(interval ? msOf(interval) : 0);
 
 const keepWords = ({ keep }: CaptureSchedule): string =>
   RULES.map((rule) => (keep?.[rule] ? ` --keep-${rule} ${keep[rule]}` : "")).join("");
@@ -94,5 +85,5 @@ function lineOf(each: CaptureSchedule): string {
     ? `last ${timeText(last.createTime)} ${nameOf(CaptureState, last.progress?.state ?? 0)} ${last.captureId}`
     : "no capture yet";
   const excluded = exclude.map((glob) => ` --exclude ${excludeText(glob)}`).join("");
-  return `every ${intervalText(each).padEnd(4)}  ${result}  ${shownName(path || ".")}${keepWords(each)}${excluded}`;
+  return `every ${intervalText(each).padEnd(5)}  ${result}  ${shownName(path || ".")}${keepWords(each)}${excluded}`;
 }

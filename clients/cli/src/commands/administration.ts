@@ -13,7 +13,7 @@ export function addAdministration(program: Command, invocation: Invocation): voi
   const { connected } = invocation;
   const when = (text: string): Date => parseWhen(text, invocation.around.now());
   const window = (usual: string): Option =>
-    new Option("--window <length>", "how far to look back: hour, day, week, or as 15m")
+    new Option("--window <length>", "how far to look back: hour, day, week, or as 15min")
       .argParser(parseWindow)
       .default(parseWindow(usual), usual);
   program
@@ -25,7 +25,7 @@ export function addAdministration(program: Command, invocation: Invocation): voi
   program
     .command("top")
     .description("show live what the replicas do, until Ctrl-C")
-    .addOption(window("1m"))
+    .addOption(window("1min"))
     .addOption(
       new Option("--interval <time>", "the pause between updates").argParser(parseTimeout).default(2_000, "2s"),
     )
@@ -56,7 +56,7 @@ export function addAdministration(program: Command, invocation: Invocation): voi
     .option("--path <path>", "list: only events of this path and those below it")
     .option("--identity <name>", "list: only events of this caller, such as token:backup")
     .option("--method <rpc>", "list: only calls of this RPC, such as DeleteFile")
-    .option("--since <when>", "list: only events from this time on, as 2026-05-04T13:00:00Z or 2h", when)
+    .option("--since <when>", "list: only events from this time on, as 10:30, yesterday or 2h", when)
     .option("--until <when>", "list: only events before this time", when)
     .option("--limit <count>", "list: at most this many events", positive)
     .option("--resume-token <token>", "follow: continue after this event")

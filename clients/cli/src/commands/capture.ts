@@ -1,10 +1,10 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { capture, watchCapture } from "../capture/capture.js";
 import { cancelCapture, captures } from "../capture/jobs.js";
 import { schedules, unschedule } from "../capture/schedules.js";
 import { type StatusFlags, status } from "../capture/status.js";
 import type { Invocation } from "../invocation.js";
-import { parseTimeout } from "../when.js";
+import { parseDuration } from "../when.js";
 import { excludeFrom, pair, positive, repeated } from "./options.js";
 
 const INTERVAL_MS_MIN = 1_000;
@@ -22,10 +22,12 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .addOption(exclude())
     .addOption(excludeFrom())
     .addOption(
-      new Option("--dry-run", "only print what would be captured, and how much room it may need").conflicts(ofOneJob),
+      new Option("--dry-run", "only print what would be captured, and how much free space it may need").conflicts(
+        ofOneJob,
+      ),
     )
     .addOption(
-      new Option("--every <duration>", "store a schedule that captures now and then at this interval, as 10m, 1h, 1d")
+      new Option("--every <duration>", "store a schedule that captures now and then at this interval, as 10min, 1h, 1d")
         .argParser(interval)
         .conflicts([...ofOneJob, "dryRun"]),
     )
@@ -76,12 +78,5 @@ export function addCapture(program: Command, invocation: Invocation): void {
 }
 
 /** A number without a unit is refused: cron's users would mean minutes, and get seconds. */
-function interval(text: string): number {
-  try {
-    const ms = /[smhd]$/.test(text) ? parseTimeout(text) : 0;
-    if (ms >= INTERVAL_MS_MIN && ms <= INTERVAL_MS_MAX) return ms;
-  } catch {
-    // Its message names another range.
-  }
-  throw new InvalidArgumentError("Give a duration from 1s to 7d, as 10m, 1h30m, 1d.");
-}
+const interval = (text: string): number =>
+  parseDuration(text, INTERVAL_MS_MIN, INTERVAL_MS_MAX, "a duration from 1s to 7d, as 10min, 1h30min, 1d");

@@ -105,13 +105,13 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .action(
       connected((context, path: string, flags: change.ChangeFlags) => editFile(context, path, flags, around.env)),
     );
-  batched(changing(program.command("rm <path>")))
-    .description("delete a file; its content stays as a revision")
+  batched(changing(program.command("rm <paths...>")))
+    .description("delete files, all or none; their contents stay as revisions")
     .option("-r, --recursive", "delete a directory with everything below it")
     .action(connected(change.rm));
   changing(program.command("rollback <path>"))
     .argument("<revision>", "a revision from `safefile log`, as 3 or OLDPATH@3", parseRevisionName)
-    .description("make an earlier revision the live file again, as a new revision")
+    .description("make an earlier revision the live file again, as `restore --revision` does")
     .action(connected(change.rollback));
   changing(program.command("append <path> [local]"))
     .description("add a local file or stdin (-, the default) at the end; at most 1 MiB")
@@ -160,7 +160,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .description("change extended attributes or the time of a file, as a revision; `stat` shows them")
     .option("--set <name=value>", 'set an attribute, named without the "user." in front; may be repeated', pair)
     .option("--remove <name>", "remove an attribute; may be repeated", repeated)
-    .option("--mtime <time>", "the modification time, as 2026-05-04T13:00:00Z, or how long ago, as 10m", (text) =>
+    .option("--mtime <time>", "the modification time, as 2026-05-04T13:00:00Z, or how long ago, as 10min", (text) =>
       parseWhen(text, around.now()),
     )
     .action(connected(edit.attr));

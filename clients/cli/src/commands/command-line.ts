@@ -1,6 +1,7 @@
 /** Refuses, for all commands alike, the words of a command line that would not do what they say. */
 import type { Command, Option, OptionValues } from "commander";
 import { unspelled } from "#services/model/spelling.js";
+import { isLocalTime } from "#services/model/when.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 
@@ -31,6 +32,14 @@ const DEPENDENCES: readonly Dependence[] = [
       only: "with --in-batches",
     }),
   ),
+  ...["--if-revision", "--etag", "--in-batches"].map(
+    (flag): Dependence => ({
+      commands: ["rm"],
+      flag,
+      hasEffect: (_, paths) => paths.length === 1,
+      only: "on one path",
+    }),
+  ),
   { commands: ["put"], flag: "--recursive", hasEffect: (_, [local]) => local !== "-", only: "on a directory" },
   { commands: ["locks"], flag: "--resume-token", hasEffect: ({ follow }) => follow, only: "with --follow" },
   ...["--to", "--patch"].map(
@@ -38,15 +47,15 @@ const DEPENDENCES: readonly Dependence[] = [
   ),
   { commands: ["report"], flag: "--series", hasEffect: ({ json }) => json, only: "with --json" },
   {
-    commands: ["restores", "captures", "tree-jobs"],
+    commands: ["list", "restores", "captures", "tree-jobs"],
     flag: "--active",
     hasEffect: (_, [id]) => id === undefined,
     only: "without an id",
   },
 ];
 
-/** Checks the command line before the action of any command. */
-export function checkCommandLine(program: Command, args: readonly string[]): void {
+/** Checks the command line before the action of any command. `note` is told how a local time was read. */
+export function checkCommandLine(program: Command, args: readonly string[], note: (line: string) => void): void {
   const typed = new Map<Option, Set<string>>();
   const watch = (_: Command, command: Command): void => {
     command.hook("preSubcommand", watch);
@@ -60,9 +69,13 @@ export function checkCommandLine(program: Command, args: readonly string[]): voi
     refuseSwallowed(args, [...program.options, ...command.options]);
     refuseEmptyOperands(command);
     for (const each of [program, command]) refuseEmptyOptions(each);
-    for (const [option, texts] of typed) if (texts.size > 1) refuseRepeated(command, option);
+    for (const [option, texts] of typed) if (texts.size > 1) refuseRepeated(option);
     refuseWithoutEffect(command);
     refuseMisread(args, command);
+    for (const [option, [text = ""]] of typed) {
+      const value: unknown = command.getOptionValue(option.attributeName());
+      if (value instanceof Date && isLocalTime(text)) note(`safefile: ${text} is ${value.toISOString()}`);
+    }
   });
 }
 
@@ -102,10 +115,9 @@ function refuseEmptyOptions(command: Command): void {
   }
 }
 
-/** Only the last value would count, unless the option collects its values. */
-function refuseRepeated(command: Command, option: Option): void {
-  const value: unknown = command.getOptionValue(option.attributeName());
-  if (typeof value !== "object" || value instanceof Date) refuse(`${option.long} takes one value, and has several`);
+/** Only the last value would count, unless the option collects its values, as its description then says. */
+function refuseRepeated(option: Option): void {
+  if (!option.description.includes("repeated")) refuse(`${option.long} takes one value, and has several`);
 }
 
 /** An operand that names a file may have any bytes. An edit or a label that is not UTF-8 would become another text. */

@@ -1,21 +1,47 @@
-/** `safefile --help`: the commands in groups, each with one short line. `safefile COMMAND --help` says more. */
+/** `safefile --help` shows the daily commands on one screen, `help --all` all of them, and `help COMMAND` one. */
 import type { Command, Help } from "commander";
+import { CliError, EXIT, EXIT_CODES } from "../failure.js";
+import { shownName } from "../names.js";
+import { TOPICS } from "./topics.js";
+
+/** With the lines around them, these fill the 24 lines of a terminal. */
+const DAILY: Readonly<Record<string, readonly string[]>> = {
+  Protect: ["status", "capture", "snapshot"],
+  "Look back": ["log", "diff", "mount"],
+  "Go back": ["restore", "undo"],
+  Files: ["ls", "cat", "get", "put", "mv", "rm"],
+  Trees: ["sync", "deploy", "releases"],
+  Operate: ["jobs", "incidents", "report"],
+};
 
 /** Every command stands in one group. A summary has at most 49 characters, so that its line fits a terminal of 80. */
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  "Every day": {
-    ls: "list a directory",
+  Protect: {
+    status: "tell whether a tree is safe",
+    capture: "record what other programs have written",
+    snapshot: "create, list or delete named states of trees",
+    schedules: "list the schedules of captures",
+    unschedule: "remove a schedule",
+  },
+  "Look back": {
+    log: "list changes, and who made them",
+    diff: "show what has changed",
+    mount: "show the past as a read-only directory",
+    watch: "show changes as they are committed",
+  },
+  "Go back": {
+    restore: "bring back a file, a deleted file or a directory",
+    undo: "take back an operation, a job or an agent's work",
+    "apply-plan": "do what a dry run of restore or undo listed",
+  },
+  Files: {
+    ls: "list a directory; --deleted lists what is gone",
     cat: "write a file to stdout",
     get: "copy a file or tree from the volume",
     put: "write a file, a tree or a command's output",
-    edit: "change a file in your editor",
     mv: "move a file or directory",
-    rm: "delete a file or tree; its history stays",
-    log: "list revisions, and who made them",
-    diff: "show what has changed",
-    rollback: "make an earlier revision the live file",
-  },
-  Files: {
+    rm: "delete files or trees; their history stays",
+    edit: "change a file in your editor",
     stat: "describe a file or directory",
     cp: "copy a file or tree within the volume",
     mkdir: "make a directory",
@@ -25,31 +51,17 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     chmod: "change permission bits",
     attr: "change extended attributes or the time",
     tx: "make several changes, or none",
-    watch: "show changes as they are committed",
-    adopt: "give an entry that ls leaves out a valid name",
+    adopt: "give a plain name to an entry with odd bytes",
   },
   Trees: {
     sync: "make a directory equal to a local one",
     deploy: "build a release, and switch to it at once",
-    releases: "list releases, or switch to one",
+    releases: "list releases, or switch back to one",
     export: "write a tree as a tar archive",
     import: "unpack a tar archive",
   },
-  "Going back": {
-    undelete: "bring a deleted file back",
-    undo: "take back an operation, a job or an agent's work",
-    restore: "bring a file or tree back to how it was",
-    "apply-plan": "do what a dry run of restore or undo listed",
-    snapshot: "create, list or delete named states of trees",
-  },
-  "Files of other programs": {
-    status: "list what is not protected",
-    capture: "give a revision to what they have written",
-    schedules: "list the schedules of captures",
-    unschedule: "remove a schedule",
-  },
-  "What history keeps": {
-    du: "show what files and their history take",
+  "Keep and remove history": {
+    du: "show the space that files and history use",
     pin: "protect a revision from retention",
     unpin: "leave a revision to retention again",
     retention: "list or set retention policies",
@@ -63,29 +75,19 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     "break-lock": "end the lock of another holder",
     "wait-graph": "show who waits for whom",
   },
-  Jobs: {
-    restores: "list the jobs of restore, undo and import",
-    "watch-restore": "follow one of them",
-    "cancel-restore": "stop one of them",
-    captures: "list captures",
-    "watch-capture": "follow a capture",
-    "cancel-capture": "stop a capture",
-    "tree-jobs": "list the jobs of --in-batches",
-    "watch-tree-job": "follow one of them",
-    "cancel-tree-job": "stop one of them",
-  },
-  Administration: {
-    health: "ask whether a replica serves",
-    report: "show the state of the cluster",
-    top: "show live what the replicas do",
+  Operate: {
+    jobs: "list, watch or cancel long-running jobs",
     incidents: "list what went wrong",
+    report: "show the state of the cluster",
+    health: "ask whether a replica serves",
+    top: "show live what the replicas do",
     "close-incident": "close an alarm",
     events: "show events as they happen",
     audit: "list, follow or verify what callers did",
     token: "create, list or revoke tokens",
     policy: "check a policy file",
     verify: "compare history and files with their digests",
-    mirror: "look after the second copy of the history",
+    mirror: "check or prune the second copy of the history",
     "rebuild-index": "rebuild the index in Redis from the volume",
     doctor: "test whether a directory can be a volume",
   },
@@ -95,37 +97,94 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     version: "show the versions of command and replica",
     help: "show the options of a command",
   },
+  "Older forms of restore and jobs": {
+    rollback: "as restore --revision",
+    undelete: "as restore of a deleted file",
+    restores: "as jobs, for restores, undos and imports",
+    "watch-restore": "as jobs watch, for those",
+    "cancel-restore": "as jobs cancel, for those",
+    captures: "as jobs, for captures",
+    "watch-capture": "as jobs watch, for captures",
+    "cancel-capture": "as jobs cancel, for captures",
+    "tree-jobs": "as jobs, for changes with --in-batches",
+    "watch-tree-job": "as jobs watch, for those",
+    "cancel-tree-job": "as jobs cancel, for those",
+  },
 };
 
+export const summaryOf = (name: string): string | undefined =>
+  Object.values(GROUPS).find((group) => Object.hasOwn(group, name))?.[name];
+
 /** Call this after all commands are added: those added later would inherit the format. */
-export function groupHelp(program: Command): void {
-  program.configureHelp({ formatHelp });
+export function addHelp(program: Command): void {
+  program
+    .helpCommand(false)
+    .command("help [command...]")
+    .description("show the options of a command")
+    .option("-a, --all", "list all commands, their common options, the forms of paths and times, and the exit codes")
+    .action((names: string[], { all }: { readonly all?: boolean }) => {
+      if (all && names.length === 0) program.configureHelp({ formatHelp: formatAll });
+      names.reduce(commandIn, program).outputHelp();
+    });
+  program.configureHelp({ formatHelp: formatDaily });
 }
 
-function formatHelp(program: Command, help: Help): string {
-  const left = new Map(help.visibleCommands(program).map((command) => [command.name(), command]));
-  const rowOf = (command: Command, summary: string): Row => {
-    left.delete(command.name());
-    return [`${command.name()} ${command.usage().replace("[options]", "").trim()}`, summary];
-  };
-  const groups = Object.entries(GROUPS).map(([heading, summaries]) => ({
+function commandIn(parent: Command, name: string): Command {
+  const found = parent.commands.find((each) => [each.name(), ...each.aliases()].includes(name));
+  if (found) return found;
+  throw new CliError(`There is no command ${shownName(name)}; \`safefile help --all\` lists them.`, EXIT.usage);
+}
+
+function formatDaily(): string {
+  const rows = Object.entries(DAILY).flatMap(([heading, names]) =>
+    names.map((name, at) => `${(at === 0 ? heading : "").padEnd(11)}${name.padEnd(11)}${summaryOf(name)}`),
+  );
+  return [
+    "Usage: safefile COMMAND [options]     Paths count from the root of the volume.",
+    "",
+    ...rows,
+    "",
+    "`safefile help COMMAND` explains one; `safefile help --all` lists all others.\n",
+  ].join("\n");
+}
+
+function formatAll(program: Command, help: Help): string {
+  const groups = groupsOf(program).map(([heading, commands]) => ({
     heading,
-    rows: Object.entries(summaries).flatMap(([name, summary]) =>
-      left.has(name) ? [rowOf(left.get(name)!, summary)] : [],
+    rows: commands.map(
+      (each): Row => [
+        `${each.name()} ${each.usage().replace("[options]", "").trim()}`.trimEnd(),
+        summaryOf(each.name()) ?? each.description(),
+      ],
     ),
   }));
-  groups.push({ heading: "Others", rows: [...left.values()].map((command) => rowOf(command, command.description())) });
   const options = help
     .visibleOptions(program)
     .map((each): Row => [help.optionTerm(each), help.optionDescription(each)]);
   groups.push({ heading: "Options of every command", rows: options });
-  const width = Math.max(...groups.flatMap(({ rows }) => rows.map(([term]) => term.trimEnd().length)));
+  const width = Math.max(...groups.flatMap(({ rows }) => rows.map(([term]) => term.length)));
   const lists = groups.flatMap(({ heading, rows }) => {
-    const items = rows.map(([term, text]) => help.formatItem(term.trimEnd(), width, text, help));
+    const items = rows.map(([term, text]) => help.formatItem(term, width, text, help));
     return help.formatItemList(`${heading}:`, items, help);
   });
-  const description = help.boxWrap(program.description(), help.helpWidth ?? 80);
-  return [`Usage: ${help.commandUsage(program)}`, "", description, "", ...lists].join("\n");
+  const columns = help.helpWidth ?? 80;
+  const topics = Object.entries(TOPICS).flatMap(([heading, paragraphs]) => [
+    `${heading}:`,
+    ...paragraphs.map((text) => `${help.boxWrap(text, columns - 2).replace(/^/gm, "  ")}\n`),
+  ]);
+  const codes = EXIT_CODES.map((text, code) => `  ${code}  ${text}`);
+  const top = [`Usage: ${help.commandUsage(program)}`, "", help.boxWrap(program.description(), columns), ""];
+  return [...top, ...lists, ...topics, "Exit codes:", ...codes, ""].join("\n");
+}
+
+/** The commands by their headings, for the help, the reference and the man pages. */
+export function groupsOf({ commands }: Command): [heading: string, commands: Command[]][] {
+  const groups = Object.entries(GROUPS).map(([heading, summaries]): [string, Command[]] => [
+    heading,
+    Object.keys(summaries).flatMap((name) => commands.filter((each) => each.name() === name)),
+  ]);
+  groups.push(["Others", commands.filter((each) => summaryOf(each.name()) === undefined)]);
+  return groups.filter(([, members]) => members.length > 0);
 }
 
 type Row = readonly [term: string, text: string];

@@ -5,9 +5,10 @@ import { CliError, EXIT } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { diffTree, parseSide, type TreeDiffFlags } from "../past/tree-diff.js";
 import { purge } from "../purge.js";
-import { parseKeepSize, parseKeepWithin, prune, retention } from "../retention.js";
+import { parseKeepSize, prune, retention } from "../retention.js";
 import { parseRevisionName, type RevisionName } from "../revision-name.js";
 import { diff, pin, undelete, unpin } from "../revisions.js";
+import { parseKeepWithin } from "../when.js";
 import { identified, positive, whole } from "./options.js";
 
 /** Adds the commands about single revisions, and about which revisions stay. */
@@ -30,7 +31,7 @@ export function addHistory(program: Command, { connected, around }: Invocation):
     .option("-p, --patch", "with --from: print a patch for `git apply`")
     .action(connected(diffAny));
   identified(program.command("undelete <path>"))
-    .description("bring a deleted file back; never replaces anything")
+    .description("bring a deleted file back, as `restore` does; never replaces anything")
     .option("--revision <number>", "this revision, and not the newest with content", revision)
     .action(connected(undelete));
   program

@@ -1,7 +1,12 @@
 import type { Command } from "commander";
 import type { Invocation } from "../invocation.js";
 import * as locking from "../lock.js";
-import { integer, pair, positive, whole } from "./options.js";
+import { parseDuration, withUnit } from "../when.js";
+import { integer, pair } from "./options.js";
+
+/** The service has lower limits, and names them. */
+const lockTime = (msMin: number) => (text: string) =>
+  parseDuration(withUnit(text), msMin, Number.MAX_SAFE_INTEGER, "a duration as 30s or 10min, or a number of seconds");
 
 /** Adds the commands for locks. */
 export function addLocks(program: Command, invocation: Invocation): void {
@@ -11,8 +16,8 @@ export function addLocks(program: Command, invocation: Invocation): void {
     .description("lock paths over several calls, all or none; prints the lock's id, for --lock-id of changes")
     .option("-t, --tree", "lock everything below each path, too")
     .option("--shared", "share the lock with others that ask for a shared one")
-    .option("--ttl <seconds>", "how long the lock lasts unless it is renewed", positive)
-    .option("--wait <seconds>", "how long to wait for the lock; 0 does not wait", whole)
+    .option("--ttl <duration>", "how long the lock lasts unless it is renewed, as 10min or in seconds", lockTime(1))
+    .option("--wait <duration>", "how long to wait for the lock; 0 does not wait", lockTime(0))
     .option("--priority <number>", "order among waiting requests: -100 to 100, higher first", integer)
     .option("--owner <name>", "your name, shown to others who wait for the lock")
     .option(

@@ -11,7 +11,7 @@ export interface PointFlags {
 /** Adds the options that name a point in the past. */
 export function atPoint(command: Command, around: { now(): Date }): Command {
   return command
-    .option("--as-of <time>", "as it was at 2026-05-04T13:00:00Z, or 10m, 2h, 1d ago", (text) =>
+    .option("--as-of <time>", "as it was at 10:30, yesterday or 2026-05-04T13:00:00Z, or 10min, 2h, 1d ago", (text) =>
       parseWhen(text, around.now()),
     )
     .addOption(

@@ -1,17 +1,32 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
-import { applyPlan, restore, watchRestore } from "../restore.js";
+import { applyPlan, watchRestore } from "../restore.js";
 import { cancelRestore, restores } from "../restore-jobs.js";
+import { restore } from "../restore-ways.js";
+import { parseRevisionName } from "../revision-name.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
 import { excludeFrom, pair, repeated, underLock } from "./options.js";
 import { atPoint } from "./point.js";
 
+const RESTORE_HELP = `
+Examples:
+  safefile restore team/notes.txt                 a deleted file or directory
+  safefile restore team/notes.txt --revision 3    a revision from \`safefile log\`
+  safefile restore team --as-of 10:30 --dry-run   what going back would change
+  safefile restore team --snapshot nightly --delete-extra
+What a restore replaces or deletes stays as a revision.`;
+
 /** Adds the commands that bring many files back. */
 export function addRestores(program: Command, { connected, around }: Invocation): void {
   atPoint(program.command("restore <path>"), around)
-    .description("bring a file or, with --tree, a directory back to how it was")
-    .option("--tree", "restore everything at and below the path; . is the whole volume")
+    .description("bring a file or directory back to how it was, or a deleted one to how it was last")
+    .addOption(
+      new Option("--revision <revision>", "for a file: a revision from `safefile log`, as 3 or OLDPATH@3")
+        .argParser(parseRevisionName)
+        .conflicts(["asOf", "asOfOperation", "snapshot", "tree"]),
+    )
+    .option("--tree", "not needed, except that with --to it copies the files of a deployed path, and not its link")
     .option("--to <path>", "restore to this path and leave the original one alone")
     .option("--include <glob>", "restore only files that match; may be repeated", repeated)
     .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
@@ -29,6 +44,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--watch", "show progress until the restore ends (default)", true)
     .option("--no-watch", "start the restore and return")
     .addOption(underLock())
+    .addHelpText("after", RESTORE_HELP)
     .action(connected(restore));
   program
     .command("watch-restore <restore-id>")
@@ -56,10 +72,10 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .description(
       "take back a restore, a transaction or all changes with a label, in the volume or below a path; later changes of others stay",
     )
-    .option("--restore <id>", "the restore, undo or import, from `safefile restores`")
+    .option("--restore <id>", "the restore, undo or import, from `safefile jobs`")
     .option("--operation <id>", "the transaction or other operation, from `safefile log`")
     .option("--label <key=value>", "the label, such as agent=importer-7; if repeated, a change needs all", distinctPair)
-    .option("--since <time>", "only changes since 2026-05-04T13:00:00Z, or of the last 10m, 2h, 1d", (text) =>
+    .option("--since <time>", "only changes since 10:30 or yesterday, or of the last 10min, 2h, 1d", (text) =>
       parseWhen(text, around.now()),
     )
     .option("--include <glob>", "take back only changes of files that match; may be repeated", repeated)

@@ -1,18 +1,20 @@
 import type { Command } from "commander";
 import type { Invocation } from "../invocation.js";
-import { parseKeepWithin } from "../retention.js";
 import { createSnapshot, deleteSnapshots, listSnapshots } from "../snapshots.js";
+import { parseLifetime } from "../when.js";
 import { excludeFrom, repeated, underLock } from "./options.js";
 
 /** Adds `snapshot` and its commands. */
-export function addSnapshots(program: Command, { connected }: Invocation): void {
+export function addSnapshots(program: Command, { connected, around }: Invocation): void {
   const snapshot = program
     .command("snapshot")
     .description("name the state of a tree, and keep it for --snapshot of restore, export and the reading commands");
   snapshot
     .command("create <path> <name>")
     .description("capture a file or directory (. is the whole volume) and give its state a name; writers go on")
-    .option("--expires <duration>", "delete the snapshot after 10min, 36h, 30d, 8w, 1y", parseKeepWithin)
+    .option("--expires <when>", "delete the snapshot after 10min, 36h, 30d, 1y, or at a time", (text) =>
+      parseLifetime(text, around.now()),
+    )
     .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
     .addOption(excludeFrom())
     .option("--no-capture", "take only what has a history already, without the changes of other programs since")

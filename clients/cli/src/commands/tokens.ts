@@ -1,8 +1,8 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
-import { UNIT_MS } from "#services/model/when.js";
+import { type Command, Option } from "commander";
 import { CliError, EXIT } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import type { CreateFlags, RevokeFlags, TokenFlags } from "../tokens/tokens.js";
+import { parseEnd } from "../when.js";
 import { repeated } from "./options.js";
 
 /** Where docs/production.md has `safefile-server init` write it. */
@@ -53,11 +53,9 @@ export function addTokens(program: Command, invocation: Invocation): void {
     .action(async (name: string, flags: RevokeFlags) => await (await tokens()).revokeToken(invocation, name, flags));
 }
 
-/** Returns a time as the identity file has it. The file's own schema refuses a day that does not exist. */
+/** Returns a time as the identity file has it. There a day alone is one of UTC. */
 function expiry(text: string, now: Date): string {
-  const [, count, unit] = /^(\d{1,4})([mhdw])$/.exec(text) ?? [];
-  const isDate = /^\d{4}-\d\d-\d\d(T.+(Z|[+-]\d\d:\d\d))?$/.test(text);
-  const endMs = unit ? now.getTime() + Number(count) * UNIT_MS[unit]! : isDate ? Date.parse(text) : Number.NaN;
-  if (endMs > now.getTime()) return unit ? new Date(endMs).toISOString().replace(/\.\d+Z$/, "Z") : text;
-  throw new InvalidArgumentError("Give a time in the future, as 12h, 90d, 2030-01-31 or 2030-01-31T12:00:00Z.");
+  const isDay = /^\d{4}-\d\d-\d\d$/.test(text);
+  const end = parseEnd(isDay ? `${text}T00:00Z` : text, now);
+  return isDay ? text : end.toISOString().replace(/\.\d+Z$/, "Z");
 }

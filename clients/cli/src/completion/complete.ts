@@ -4,13 +4,13 @@ import { accessFor } from "../access.js";
 import { baseName, volumePath } from "../command-context.js";
 import type { Invocation } from "../invocation.js";
 import { shownName } from "../names.js";
+import { PATH_NAMES } from "../typed-paths.js";
 import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
 
 /** A person waits at the prompt meanwhile. */
 const LIST_MS_MAX = 2_000;
 /** Arguments and values of options, by their names in the help. */
 const LOCAL = new Set(["local", "file", "dir", "edits"]);
-const ON_VOLUME = new Set(["path", "paths", "source", "target"]);
 const SNAPSHOTS = new Set(["snapshot", "snapshots", "point"]);
 
 /** What may stand at the cursor: one of the choices, or what its name says. */
@@ -31,7 +31,7 @@ export async function complete(program: Command, invocation: Invocation, [text =
   const { name = "", choices = [], prefix = "" } = slotOf(program, line);
   if (LOCAL.has(name)) return output.result({}, "files");
   // An error message would garble the prompt. The command itself reports the problem when it runs.
-  const values = ON_VOLUME.has(name)
+  const values = PATH_NAMES.has(name)
     ? await pathsOf(program, invocation, line.words, line.current.slice(prefix.length)).catch(() => [])
     : SNAPSHOTS.has(name)
       ? await snapshotsOf(program, invocation, line.words).catch(() => [])
@@ -44,7 +44,9 @@ export async function complete(program: Command, invocation: Invocation, [text =
 function slotOf(program: Command, { words, current }: TypedLine): Slot {
   const operands: string[] = [];
   let command: Command | undefined = program;
-  const options = () => [...(command === program ? [] : (command?.options ?? [])), ...program.options];
+  // `jobs` alone is `jobs list`.
+  const own = () => (command?.name() === "jobs" ? command.commands[0] : command)?.options ?? [];
+  const options = () => [...(command === program ? [] : own()), ...program.options];
   const withValue = (flag: string) => options().find((each) => each.required && [each.long, each.short].includes(flag));
   let awaited: Option | undefined;
   let takesOptions = true;

@@ -1,7 +1,7 @@
 import { type DeletedEntry, FileType, RevisionKind } from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { shellWord } from "../names.js";
-import { nameOf, revisionDocument, sizeText, timeText } from "../shown.js";
+import { nameOf, revisionDocument, secondText, sizeText } from "../shown.js";
 
 const PAGE_SIZE = 1_000;
 const MARKS: Readonly<Partial<Record<FileType, string>>> = { [FileType.DIRECTORY]: "/", [FileType.SYMLINK]: "@" };
@@ -39,7 +39,7 @@ function longLine(entry: DeletedEntry, name: string): string {
   const { type, last, deletion } = entry;
   const size = last && type === FileType.FILE ? sizeText(Number(last.sizeBytes)) : "";
   const revision = last ? `r${last.revision}` : "-";
-  const time = timeText(deletion?.createTime)?.slice(0, 19) ?? "-".padEnd(19);
+  const time = secondText(deletion?.createTime) ?? "-".padEnd(20);
   return `${size.padStart(10)} ${revision.padStart(8)} ${time} ${name}${causeOf(entry)}`;
 }
 

@@ -15,8 +15,8 @@ export interface TreeDiffFlags {
 }
 
 const OPERATION = /^[0-9A-HJKMNP-TV-Z]{26}\.\d+$/;
-/** A date with a time of day, or how long ago. A date alone is a usual name of a snapshot. */
-const TIME = /^\s*(\d{4}-\d\d-\d\d[Tt ]\d\d:|(\d+[smhdw])+( ago)?\s*$)/;
+/** A time of day, with or without a date, or how long ago in short. Any other time, such as a date, may be the name of a snapshot. */
+const TIME = /^\s*((\d{4}-\d\d-\d\d[Tt ])?\d\d?:\d|(\d+[smhdw])+( ago)?\s*$)/;
 const LETTERS: Readonly<Partial<Record<DiffKind, string>>> = {
   [DiffKind.ADDED]: "A",
   [DiffKind.DELETED]: "D",
@@ -30,20 +30,31 @@ const MARKS: Readonly<Partial<Record<FileType, string>>> = { [FileType.DIRECTORY
 export const parseSide = (text: string, now: Date): Date | string => (TIME.test(text) ? parseWhen(text, now) : text);
 
 /** Undefined is the live tree. `snapshot:NAME` is for a name that looks like something else. */
-function pointOf(side: Date | string = "now"): AsOf | undefined {
+async function pointOf(context: CommandContext, side: Date | string = "now"): Promise<AsOf | undefined> {
+  const { client, output, signal } = context;
   if (side instanceof Date) return side;
   if (side === "now") return undefined;
-  return OPERATION.test(side) ? { operation: side } : { snapshot: side.replace(/^snapshot:/, "") };
+  if (OPERATION.test(side)) return { operation: side };
+  const time = timeIf(side, context.now());
+  if (!time || (await client.snapshots.list("", { signal })).some(({ name }) => name === side))
+    return { snapshot: side.replace(/^snapshot:/, "") };
+  output.note(`safefile: ${side} is ${time.toISOString()}`);
+  return time;
+}
+
+function timeIf(text: string, now: Date): Date | undefined {
+  try {
+    return parseWhen(text, now);
+  } catch {
+    return undefined;
+  }
 }
 
 /** `diff PATH --from POINT [--to POINT]` */
-export async function diffTree(
-  { client, output, signal }: CommandContext,
-  typed: string,
-  flags: TreeDiffFlags,
-): Promise<void> {
+export async function diffTree(context: CommandContext, typed: string, flags: TreeDiffFlags): Promise<void> {
+  const { client, output, signal } = context;
   const path = volumePath(typed);
-  const [base, target] = [pointOf(flags.from), pointOf(flags.to)];
+  const [base, target] = [await pointOf(context, flags.from), await pointOf(context, flags.to)];
   if (!base && !target)
     throw new CliError("Say with --from since when to compare: a time, a snapshot or an operation.", EXIT.usage);
   const { patch = false, unified } = flags;

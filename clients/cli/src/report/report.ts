@@ -1,23 +1,16 @@
 import { toJson } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { AdminService, type GetReportResponse, GetReportResponseSchema } from "@safefile/client";
-import { InvalidArgumentError } from "commander";
 import type { CommandContext } from "../command-context.js";
-import { parseTimeout } from "../when.js";
+import { parseDuration, withUnit } from "../when.js";
 import { activityLines, replicaLines, resultLines, stateLines, taskLines } from "./sections.js";
 
-const NAMED_WINDOWS = new Map(Object.entries({ hour: "1h", day: "1d", week: "7d", "1w": "7d" }));
+const NAMED_WINDOWS = new Map(Object.entries({ hour: "1h", day: "1d", week: "7d" }));
+const WINDOWS = "hour, day, week, or a duration from 1min to 7d, as 15min, 6h";
 
 /** Parses a window into milliseconds. */
-export function parseWindow(text: string): number {
-  try {
-    const ms = parseTimeout(NAMED_WINDOWS.get(text) ?? text);
-    if (ms >= parseTimeout("1m") && ms <= parseTimeout("7d")) return ms;
-  } catch {
-    // Its message names another range.
-  }
-  throw new InvalidArgumentError("Give hour, day, week, or a duration from 1m to 7d, as 15m, 6h.");
-}
+export const parseWindow = (text: string): number =>
+  parseDuration(NAMED_WINDOWS.get(text) ?? withUnit(text), 60_000, 7 * 86_400_000, WINDOWS);
 
 export const fetchReport = ({ client, volume, signal }: CommandContext, windowMs: number, includeSeries: boolean) =>
   client.call(AdminService.method.getReport, { volume, window: durationFromMs(windowMs), includeSeries }, { signal });

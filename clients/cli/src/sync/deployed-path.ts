@@ -152,11 +152,12 @@ async function restoreDeployed(context: CommandContext, above: LinkAbove, then: 
   const { link, rest } = above;
   const [release, current] = [then.release, above.release as number];
   const source = inRelease(above, release);
-  if (!then.hasFiles || (rest === "" && !flags.tree)) {
+  // With --to or --revision alone, the link itself is meant.
+  const isOfLink = rest === "" && !flags.tree && (flags.to !== undefined || !asOfFrom(flags));
+  if (!then.hasFiles || isOfLink) {
     const isKept = await client.stat(`${link}.releases/${release}`, { signal }).catch(unlessRefused);
     if (isKept || flags.to !== undefined) return await run(`${link}${rest}`);
-    const advice = then.hasFiles ? "add --tree" : "the snapshot has only the link, so give --tree and --as-of";
-    const sentence = `${link} was a link to release ${release}, which is deleted. Nothing was changed; ${advice}.`;
+    const sentence = `${link} was a link to release ${release}, which is deleted. Nothing was changed; the snapshot has only the link, so give --as-of.`;
     throw new CliError(sentence, EXIT.conflict);
   }
   if (flags.to !== undefined || release === current) return await run(told(context, above, release));

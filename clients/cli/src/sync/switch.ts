@@ -24,7 +24,9 @@ export async function releases(context: CommandContext, typed: string, flags: Sw
 async function releasesOf(context: CommandContext, path: string): Promise<Releases> {
   const all = await Releases.read(context, path);
   if (all.trees.size > 0) return all;
-  throw new CliError(`${path} has no releases. \`safefile deploy\` makes them.`, EXIT.notFound);
+  throw new CliError(`${path} has no releases. \`safefile deploy\` makes them.`, EXIT.notFound, {
+    details: [`${context.output.proposal`restore ${path} --as-of TIME`} brings any other directory back.`],
+  });
 }
 
 /** The step that makes a switch to `release` hold only while that is kept; undefined if it was never served. */

@@ -7,6 +7,7 @@ import { CliError, EXIT } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { shownName } from "../names.js";
 import { TokenList } from "./token-list.js";
+import { groupWarnings } from "./unnamed-groups.js";
 
 export interface TokenFlags {
   readonly identityFile: string;
@@ -66,6 +67,11 @@ export async function createToken(
       : `Added token:${name} (id ${made.id}) to ${where}. Replicas that read this file accept it ${SOON}.`,
   );
   if (made.groups.length === 0) output.note("It is in no group, so a policy has to name it, or it may do nothing.");
+  const others = [
+    ...content.tokens.slice(0, -1).flatMap(({ groups }) => groups),
+    ...content.groups.map((each) => each.name),
+  ];
+  output.warn(await groupWarnings([...new Set(group)], others, identityFile, around.env.SAFEFILE_POLICY_FILE));
 }
 
 /** `token list` */

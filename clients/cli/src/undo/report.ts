@@ -78,7 +78,7 @@ export class Report {
     if (failed > 0)
       throw new CliError(`${count(failed, "path")} failed. Remove the cause, then run the command again.`);
     if (left === 0) return checkHardLinks(last);
-    const advice = "`safefile log PATH` shows them, and `safefile rollback` goes back regardless.";
+    const advice = "`safefile log PATH` shows them, and `safefile restore` goes back regardless.";
     throw new CliError(`Changes stay in ${count(left, "path")}. ${advice}`, EXIT.partial);
   }
 }

@@ -22,7 +22,7 @@ export interface UndoFlags {
   readonly lockId?: string;
 }
 
-const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile rollback`.";
+const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile restore`.";
 
 /** `undo [PATH]` */
 export async function undo(context: CommandContext, typed: string | undefined, flags: UndoFlags): Promise<void> {
@@ -34,8 +34,13 @@ export async function undo(context: CommandContext, typed: string | undefined, f
     operationId && { operationId },
   ].filter((each) => each !== undefined);
   if (!changes || more.length > 0)
-    throw new CliError("Say what to take back with one of --label, --restore and --operation.", EXIT.usage);
-  if (since && !labels) throw new CliError("--since goes only with --label.", EXIT.usage);
+    throw new CliError("Say what to take back with one of --label, --restore and --operation.", EXIT.usage, {
+      details: [
+        `To bring back a file or directory instead, use ${context.output.proposal`restore ${typed ?? "PATH"}`}.`,
+      ],
+    });
+  if (since && !labels)
+    throw new CliError("--since goes only with --label. `safefile restore --as-of` goes back to a time.", EXIT.usage);
   if ((await serverVersion(context)) === undefined) throw new CliError(TOO_OLD);
   const exclude = await treeExcludes(context, volumePath(typed ?? ""), flags);
   const { restoreId: undoId } = await client

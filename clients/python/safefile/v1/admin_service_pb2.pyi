@@ -46,16 +46,20 @@ class GetVersionRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class GetVersionResponse(_message.Message):
-    __slots__ = ("version", "readable_paths", "may_administer", "has_mirror")
+    __slots__ = ("version", "readable_paths", "may_administer", "has_mirror", "store_inode", "store_create_time")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     READABLE_PATHS_FIELD_NUMBER: _ClassVar[int]
     MAY_ADMINISTER_FIELD_NUMBER: _ClassVar[int]
     HAS_MIRROR_FIELD_NUMBER: _ClassVar[int]
+    STORE_INODE_FIELD_NUMBER: _ClassVar[int]
+    STORE_CREATE_TIME_FIELD_NUMBER: _ClassVar[int]
     version: str
     readable_paths: _containers.RepeatedScalarFieldContainer[str]
     may_administer: bool
     has_mirror: bool
-    def __init__(self, version: _Optional[str] = ..., readable_paths: _Optional[_Iterable[str]] = ..., may_administer: _Optional[bool] = ..., has_mirror: _Optional[bool] = ...) -> None: ...
+    store_inode: int
+    store_create_time: _timestamp_pb2.Timestamp
+    def __init__(self, version: _Optional[str] = ..., readable_paths: _Optional[_Iterable[str]] = ..., may_administer: _Optional[bool] = ..., has_mirror: _Optional[bool] = ..., store_inode: _Optional[int] = ..., store_create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class GetReportRequest(_message.Message):
     __slots__ = ("volume", "window", "include_series")

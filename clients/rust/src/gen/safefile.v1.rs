@@ -927,6 +927,13 @@ pub struct GetVersionResponse {
     /// True when the replica has a mirror, and the caller may ask GetMirror about it.
     #[prost(bool, tag="4")]
     pub has_mirror: bool,
+    /// The inode number of the volume's directory ".safefile". By it a client tells whether a directory of its own host is
+    /// this volume.
+    #[prost(uint64, tag="5")]
+    pub store_inode: u64,
+    /// When that directory was made. Unset where the file system does not tell.
+    #[prost(message, optional, tag="6")]
+    pub store_create_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// The volume to report on.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,0 +1,114 @@
+/** Finds the volume in which a path of this host lies. A volume is a directory that has `.safefile`. */
+import { type BigIntStats, lstatSync, realpathSync } from "node:fs";
+import { posix } from "node:path";
+import { AdminService, type GetVersionResponse, SafefileError } from "@safefile/client";
+import { rawTextOf, spelled } from "#services/model/spelling.js";
+import type { CommandContext } from "./command-context.js";
+import { onDisk } from "./names.js";
+import { msOf } from "./shown.js";
+
+/** A path of this host, as a place in a volume. */
+export interface HostPlace {
+  /** The volume's directory, without links. */
+  readonly root: string;
+  /** The beginning of the host's path, which leads into the volume. */
+  readonly entrance: string;
+  /** The path in the volume. */
+  readonly path: string;
+  /** The volume's `.safefile`. Only the replicas' user may look into it. */
+  readonly store: BigIntStats;
+}
+
+/** Undefined also for what this user may not look at. */
+export function hostEntry(...names: string[]): BigIntStats | undefined {
+  try {
+    return lstatSync(onDisk(posix.join(...names)), { bigint: true, throwIfNoEntry: false });
+  } catch {
+    return undefined;
+  }
+}
+
+function realPathOf(path: string): string | undefined {
+  try {
+    return rawTextOf(realpathSync.native(onDisk(path), "buffer"));
+  } catch {
+    return undefined;
+  }
+}
+
+/** `/`, `/a` and `/a/b` for `/a/b`. */
+const waysTo = (path: string): string[] => (path === "/" ? [path] : [...waysTo(posix.dirname(path)), path]);
+
+/** The volumes on the way to an absolute path, the innermost first. Links count only up to a volume: in it, a path names the link. */
+export function placesOf(absolute: string): HostPlace[] {
+  const places: HostPlace[] = [];
+  const seen = new Set<string>();
+  for (const entrance of waysTo(absolute)) {
+    const real = realPathOf(entrance);
+    if (real === undefined) break;
+    for (const root of waysTo(real).filter((each) => !seen.has(each))) {
+      seen.add(root);
+      const store = hostEntry(root, ".safefile");
+      if (!store?.isDirectory()) continue;
+      const inside = posix.relative(root, posix.join(real, absolute.slice(entrance.length)));
+      // macOS finds a file by any normal form.
+      const path = spelled(process.platform === "darwin" ? inside.normalize("NFC") : inside);
+      places.unshift({ root, entrance, path, store });
+    }
+  }
+  return places;
+}
+
+/** Holds the host's volumes against the replica's. It asks each question once, however many paths a command has. */
+export class ServedVolume {
+  private told: Promise<GetVersionResponse | undefined> | undefined;
+  private readonly known = new Map<string, Promise<boolean>>();
+
+  constructor(private readonly context: CommandContext) {}
+
+  /** The place that lies in this volume. "unknown" if the replica is too old to tell. */
+  async among(places: readonly HostPlace[]): Promise<HostPlace | "unknown" | undefined> {
+    const { storeInode, storeCreateTime } = (await this.version()) ?? {};
+    if (!storeInode) return "unknown";
+    return places.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
+      // Two new file systems may give the same inode numbers. Without a time of birth, Node gives none or the change time.
+      const hasBirths = storeCreateTime && birthtimeNs > 0n && birthtimeNs !== ctimeNs;
+      return BigInt.asUintN(64, ino) === storeInode && (!hasBirths || Number(birthtimeMs) === msOf(storeCreateTime));
+    });
+  }
+
+  /** Whether anything is at or below a path, or has been, as far as the caller may know. */
+  hasOrHad(path: string): Promise<boolean> {
+    if (!this.known.has(path)) this.known.set(path, this.lookFor(path));
+    return this.known.get(path)!;
+  }
+
+  private async lookFor(path: string): Promise<boolean> {
+    const { client, signal } = this.context;
+    const told = await this.version();
+    // A refused call would stand in the audit trail.
+    const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
+    if (told?.storeInode && !told.readablePaths.some(isNear)) return false;
+    const answers = (call: Promise<unknown>): Promise<boolean> =>
+      call.then(Boolean, (error: unknown) => {
+        if (error instanceof SafefileError && NO.some((each) => each === error.reason || each === error.status))
+          return false;
+        throw error;
+      });
+    return (
+      (await answers(client.stat(path, { signal }))) || (await answers(client.history.deleted(path, { signal }).next()))
+    );
+  }
+
+  private version(): Promise<GetVersionResponse | undefined> {
+    const { client, signal } = this.context;
+    this.told ??= client.call(AdminService.method.getVersion, {}, { signal }).catch((error: unknown) => {
+      if (error instanceof SafefileError && error.status === "UNIMPLEMENTED") return undefined;
+      throw error;
+    });
+    return this.told;
+  }
+}
+
+/** Without its index a replica cannot tell what was deleted. It can restore no tree either, and writes must go on. */
+const NO = ["PATH_NOT_FOUND", "PATH_INVALID", "PERMISSION_DENIED", "INDEX_UNAVAILABLE", "UNIMPLEMENTED"];

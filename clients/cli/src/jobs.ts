@@ -1,0 +1,125 @@
+/** One view of restores, captures and jobs in batches, which the service keeps apart. */
+import { SafefileError } from "@safefile/client";
+import { watchCapture } from "./capture/capture.js";
+import { cancelCapture, captures } from "./capture/jobs.js";
+import { captureDocument } from "./capture/shown.js";
+import type { CommandContext } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { shownName } from "./names.js";
+import { watchRestore } from "./restore.js";
+import { cancelRestore, restoreDocument, restores } from "./restore-jobs.js";
+import { cancelTreeJob, treeJobDocument, treeJobs, watchTreeJob } from "./tree-jobs.js";
+
+/** A job in the list. Its document has the fields of its kind, too. */
+interface Listed {
+  readonly document: { jobId: string; kind: string; state?: string; createTime: string | null; path?: string };
+  readonly done: bigint | undefined;
+  readonly total: bigint | undefined;
+  readonly remark: string;
+}
+
+type OfJob = (context: CommandContext, jobId: string) => Promise<unknown>;
+
+interface Kind {
+  /** Newest first. */
+  list(context: CommandContext, activeOnly: boolean): AsyncGenerator<Listed>;
+  readonly get: OfJob;
+  readonly show: OfJob;
+  readonly watch: OfJob;
+  readonly cancel: OfJob;
+}
+
+const KINDS: readonly Kind[] = [
+  {
+    async *list({ client, signal }, activeOnly) {
+      for await (const job of client.restores({ activeOnly, signal })) {
+        const document = { jobId: job.restoreId, ...restoreDocument(job) };
+        const remark = document.dryRun ? " (dry run)" : "";
+        yield { document, done: job.progress?.filesDone, total: job.progress?.filesTotal, remark };
+      }
+    },
+    get: ({ client, signal }, id) => client.getRestore(id, { signal }),
+    show: (context, id) => restores(context, id, {}),
+    watch: (context, id) => watchRestore(context, id, {}),
+    cancel: cancelRestore,
+  },
+  {
+    async *list({ client, signal }, activeOnly) {
+      for await (const job of client.captures.list({ activeOnly, signal })) {
+        const document = { jobId: job.captureId, kind: "capture", ...captureDocument(job) };
+        const remark = job.scheduled ? " (scheduled)" : "";
+        yield { document, done: job.progress?.entriesDone, total: job.progress?.entriesTotal, remark };
+      }
+    },
+    get: ({ client, signal }, id) => client.captures.get(id, { signal }),
+    show: (context, id) => captures(context, id, {}),
+    watch: watchCapture,
+    cancel: cancelCapture,
+  },
+  {
+    async *list({ client, signal }, activeOnly) {
+      for await (const job of client.treeJobs.list({ activeOnly, signal })) {
+        const own = treeJobDocument(job);
+        const remark = own.target ? ` to ${shownName(own.target)}` : "";
+        const document = { kind: own.action, ...own };
+        yield { document, done: job.progress?.entriesDone, total: job.progress?.entriesTotal, remark };
+      }
+    },
+    get: ({ client, signal }, id) => client.treeJobs.get(id, { signal }),
+    show: (context, id) => treeJobs(context, id, {}),
+    watch: watchTreeJob,
+    cancel: cancelTreeJob,
+  },
+];
+
+const hasStatus = (error: unknown, ...statuses: string[]): boolean =>
+  error instanceof SafefileError && statuses.includes(error.status);
+
+/** `jobs [JOB_ID]` */
+export async function jobs(context: CommandContext, jobId: string | undefined, flags: { readonly active?: boolean }) {
+  const { output } = context;
+  output.onlyPrints();
+  if (jobId !== undefined) return await withJob("show")(context, jobId);
+  const lists = KINDS.map((kind) => kind.list(context, flags.active ?? false));
+  // An older replica has fewer kinds of jobs.
+  const next = (list: AsyncGenerator<Listed>): Promise<Listed | undefined> =>
+    list.next().then(
+      ({ value }) => value,
+      (error: unknown) => (hasStatus(error, "UNIMPLEMENTED") && list !== lists[0] ? undefined : Promise.reject(error)),
+    );
+  const heads = await Promise.all(lists.map(next));
+  if (!heads.some(Boolean)) output.note(flags.active ? "No job is running." : "There is no recent job.");
+  while (heads.some(Boolean)) {
+    const times = heads.map((head) => head && (head.document.createTime ?? ""));
+    const at = times.indexOf(
+      times
+        .filter((time) => time !== undefined)
+        .sort()
+        .at(-1),
+    );
+    await output.item(heads[at]!.document, lineOf(heads[at]!));
+    heads[at] = await next(lists[at]!);
+  }
+}
+
+function lineOf({ document, done = 0n, total = 0n, remark }: Listed): string {
+  const { jobId, createTime, state = "", kind, path } = document;
+  const counts = `${done}/${total}`.padStart(15);
+  return `${jobId}  ${createTime}  ${state.padEnd(16)}${counts}  ${kind} ${shownName(path || ".")}${remark}`;
+}
+
+/** `jobs watch JOB_ID` and `jobs cancel JOB_ID`. An id does not tell its kind, so the service is asked for each. */
+export const withJob =
+  (action: "show" | "watch" | "cancel") =>
+  async (context: CommandContext, jobId: string): Promise<void> => {
+    for (const kind of KINDS) {
+      const isFound = await kind.get(context, jobId).then(Boolean, (error: unknown) => {
+        if (!hasStatus(error, "NOT_FOUND", "UNIMPLEMENTED")) throw error;
+      });
+      if (isFound) return void (await kind[action](context, jobId));
+    }
+    throw new CliError(
+      `There is no job ${shownName(jobId)} that you may see; ${context.output.proposal`jobs`} lists them. A job is kept for 30 days, and of scheduled captures only the newest.`,
+      EXIT.notFound,
+    );
+  };

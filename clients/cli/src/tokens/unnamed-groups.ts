@@ -1,0 +1,38 @@
+/** A group that no rule names gives no right, so it is most likely mistyped. */
+import { readFile } from "node:fs/promises";
+import path from "node:path";
+import { parse } from "yaml";
+import { shownName } from "../names.js";
+import { textOf } from "../text.js";
+
+const GROUP = /Safefile\s*::\s*Group\s*::\s*"([^"]*)"/g;
+
+/**
+ * A warning for each such group. The rules are those of SAFEFILE_POLICY_FILE, or of the settings beside the identity
+ * file, where `init` writes them. Without rules to read, `others` are the only groups that are known.
+ */
+export async function groupWarnings(
+  groups: readonly string[],
+  others: readonly string[],
+  identityFile: string,
+  policyVariable: string | undefined,
+): Promise<string[]> {
+  const rules = groups.length > 0 ? await rulesFor(identityFile, policyVariable).catch(() => undefined) : undefined;
+  const named = rules && [...rules.text.replace(/^\s*\/\/.*/gm, "").matchAll(GROUP)].map(([, name]) => name!);
+  const known = [...new Set(named ?? others)].sort();
+  const list = known.length === 0 ? "" : ` The known groups are: ${known.join(", ")}.`;
+  return groups
+    .filter((group) => !known.includes(group) && (rules || known.length > 0))
+    .map((group) =>
+      rules
+        ? `No rule in ${shownName(rules.file)} names the group ${group}, so it gives no right.${list}`
+        : `Nobody else is in the group ${group}; it gives rights only if a policy names it.${list}`,
+    );
+}
+
+async function rulesFor(identityFile: string, variable: string | undefined) {
+  const read = async (file: string): Promise<string> => textOf(await readFile(file), file);
+  const directory = path.dirname(identityFile);
+  const file = variable || path.resolve(directory, parse(await read(path.join(directory, "safefile.yaml"))).policyFile);
+  return { file, text: await read(file) };
+}

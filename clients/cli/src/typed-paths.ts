@@ -1,0 +1,185 @@
+/**
+ * Paths count from the root of the volume, and people also think in the paths of their host. So an absolute path that
+ * lies in the volume means that file. A relative one cannot count from the working directory, since scripts rely on the
+ * root; where its caller may think otherwise, the command asks or says so.
+ */
+import { posix } from "node:path";
+import { SafefileError } from "@safefile/client";
+import type { Command, OptionValues } from "commander";
+import { type CommandContext, volumePath } from "./command-context.js";
+import { CliError, EXIT, failureOf } from "./failure.js";
+import { type HostPlace, hostEntry, placesOf, ServedVolume } from "./host-volume.js";
+import { shellWord, shownName } from "./names.js";
+import { agrees } from "./question.js";
+
+/** The names of the arguments that are paths of the volume. */
+export const PATH_NAMES: ReadonlySet<string> = new Set(["path", "paths", "source", "target"]);
+
+const always = (): boolean => true;
+
+/** The commands that change, remove or replace what is at a path, each with the options under which it does. */
+const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
+  ...Object.fromEntries(
+    [
+      ...[
+        "put",
+        "edit",
+        "append",
+        "patch",
+        "chmod",
+        "attr",
+        "mkdir",
+        "ln",
+        "rm",
+        "mv",
+        "cp",
+        "adopt",
+        "sync",
+        "deploy",
+      ],
+      ...["import", "restore", "rollback", "undelete", "undo", "prune", "purge", "unpin", "unschedule"],
+    ].map((name) => [name, always]),
+  ),
+  releases: ({ back, to }) => back || to,
+  retention: (flags) => Object.keys(flags).length > 0,
+};
+
+const FROM_ROOT = "Paths count from the root of the volume";
+
+/** The paths of one command line. */
+export class TypedPaths {
+  /** What to add if nothing is found at a path. */
+  private hint: string | undefined;
+  /** One question or warning stands for all relative paths of a command. */
+  private hasSaid = false;
+  private readonly volume: ServedVolume;
+
+  constructor(
+    private readonly context: CommandContext,
+    private readonly command: Command,
+    /** The shell's name for the working directory, which outlives it. */
+    private readonly shellDirectory: string | undefined,
+  ) {
+    this.volume = new ServedVolume(context);
+  }
+
+  /** Runs an action with paths of the volume in the place of those of the host. `args` are as commander gives them. */
+  async run(args: readonly unknown[], action: (args: readonly unknown[]) => Promise<void>): Promise<void> {
+    const { command } = this;
+    const given = [...args];
+    for (const [at, argument] of command.registeredArguments.entries()) {
+      if (!this.isPath(argument.name())) continue;
+      const meant: string[] = [];
+      for (const typed of [given[at] ?? []].flat() as string[]) meant.push(await this.meantBy(typed));
+      given[at] = argument.variadic ? meant : meant[0];
+      command.args.splice(at, meant.length, ...meant);
+    }
+    for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
+      const typed: string | undefined = command.getOptionValue(option.attributeName());
+      if (typed !== undefined) command.setOptionValue(option.attributeName(), await this.meantBy(typed));
+    }
+    await action(given.with(-2, command.opts())).catch((error: unknown) => {
+      throw this.withHint(error);
+    });
+  }
+
+  private isPath(name: string): boolean {
+    const { command } = this;
+    if (command.name() === "put" && command.opts().run !== undefined) return name === "local";
+    // The target of a link is its text.
+    return PATH_NAMES.has(name) && !(command.name() === "ln" && name === "target");
+  }
+
+  private async meantBy(typed: string): Promise<string> {
+    const isOfHost = /^(\/|\.\.(\/|$))/.test(typed);
+    const directory = typed.startsWith("/") ? "/" : this.workingDirectory();
+    if (directory === undefined || typed === "/") return typed;
+    const places = placesOf(posix.resolve(directory, typed));
+    if (places.length > 0 && isOfHost) return await hostPathMeant(this.context, this.volume, typed, places);
+    if (places.length > 0) await this.checkRelative(typed, directory, places);
+    else if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
+    return typed;
+  }
+
+  private workingDirectory(): string | undefined {
+    try {
+      return process.cwd();
+    } catch {
+      return this.shellDirectory?.startsWith("/") ? this.shellDirectory : undefined;
+    }
+  }
+
+  private async checkRelative(typed: string, directory: string, places: readonly HostPlace[]): Promise<void> {
+    const { context, command } = this;
+    const { output } = context;
+    const path = volumePath(typed);
+    const { root, path: here } = places[0]!;
+    if (here === path || typed.split("/").includes("..")) return;
+    const flags = command.opts();
+    const changes = !flags.dryRun && Object.hasOwn(CHANGES, command.name()) && CHANGES[command.name()]!(flags);
+    const other = shellWord(here || "/");
+    const hint = `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${other}`;
+    const [first = ""] = typed.split("/");
+    const isAsked = changes && output.isAttended;
+    const mayMeanHere = hostEntry(directory, first) || (isAsked && !hostEntry(root, first));
+    if (!mayMeanHere) {
+      this.hint ??= hint;
+      return;
+    }
+    const served = await this.volume.among(places);
+    if (this.hasSaid && path !== "") return;
+    if (served !== "unknown" && served !== places[0]) return;
+    this.hasSaid = true;
+    const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
+    const sentence = `${shownName(typed)} means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
+    const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
+    if (!isAsked && !(changes && path === "")) return output.doubt(path, `${sentence}. ${advice}`);
+    if (isAsked && (await agrees(context, `${sentence}. Type yes to go on with ${what}:`))) return;
+    throw new CliError(`${sentence}. Nothing was changed.`, EXIT.usage, { details: [advice] });
+  }
+
+  private withHint(error: unknown): unknown {
+    if (this.hint === undefined || !(error instanceof SafefileError || error instanceof CliError)) return error;
+    const failure = failureOf(error, this.context.address);
+    if (failure.exitCode !== EXIT.notFound) return error;
+    const details = [...(failure.details ?? []), this.hint];
+    return new CliError(failure.message, failure.exitCode, { cause: error, failure: { ...failure, details } });
+  }
+}
+
+/** The path of the volume for an absolute path, which may be one of the host. */
+export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
+  const places = typed.startsWith("/") ? placesOf(posix.resolve(typed)) : [];
+  return places.length > 0 ? await hostPathMeant(context, volume, typed, places) : typed;
+}
+
+async function hostPathMeant(
+  context: CommandContext,
+  volume: ServedVolume,
+  typed: string,
+  places: readonly HostPlace[],
+) {
+  const served = await volume.among(places);
+  const isServed = typeof served === "object";
+  const { root, entrance, path } = isServed ? served : places[0]!;
+  // A volume at /data may have a directory data, and up to version 0.3.0 /data/a meant a file in that.
+  const isOnlyHost = isServed && path !== "" && hostEntry(root, path) && !hostEntry(root, typed);
+  if (typed.startsWith("/") && entrance !== "/" && !isOnlyHost && (await volume.hasOrHad(volumePath(entrance)))) {
+    const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;
+    const note = `the volume has its own ${shownName(volumePath(entrance))}, so the path counts from its root. ${other}`;
+    if (isServed) context.output.doubt(volumePath(typed), note);
+    return typed;
+  }
+  if (isServed) return path === "" || typed.endsWith("/") ? `${path}/` : path;
+  const why =
+    served === "unknown"
+      ? "and the replica is too old to tell whether it serves that one"
+      : `which does not seem to be the one that ${context.address} serves`;
+  throw new CliError(
+    `${shownName(typed)} lies in the volume ${shownName(root)}, ${why}. Nothing was done.`,
+    EXIT.usage,
+    {
+      details: [`Check --address. If it is that volume, name the path from its root: ${shellWord(path || "/")}`],
+    },
+  );
+}

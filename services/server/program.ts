@@ -1,0 +1,163 @@
+/** The command `safefile-server`. Its arguments become variables, which the replica reads with its other settings. */
+import { existsSync } from "node:fs";
+import { Command, InvalidArgumentError, Option } from "commander";
+import { type Config, loadConfig } from "../config/config.js";
+import { readConfigFile } from "../config/file.js";
+import { redisSettings } from "../config/redis.js";
+import { variableOf } from "../config/variables.js";
+import { EXIT_CONFIG } from "../model/exit-codes.js";
+import { VERSION } from "../model/version.js";
+import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import { StartError } from "./start-error.js";
+
+interface Options {
+  readonly config?: string;
+  readonly listen?: string;
+  readonly redis?: string;
+}
+
+const { env } = process;
+
+/** Variables are trimmed, and an empty one counts as not set. Such an argument would silently mean something else. */
+function exact(value: string): string {
+  if (value !== "" && value === value.trim()) return value;
+  throw new InvalidArgumentError("It is empty, or begins or ends with a space.");
+}
+
+const listed = (value: string, before?: string): string => (before ? `${before},${exact(value)}` : exact(value));
+
+/** Whether the user gave a setting, even with its default value. */
+const isGiven = (key: string): boolean =>
+  Boolean(env[variableOf(key)]?.trim()) || readConfigFile(env.SAFEFILE_CONFIG?.trim() || undefined).has(key);
+
+function readSettings(directory: string | undefined, options: Options): Config {
+  if (directory) env.SAFEFILE_VOLUME_ROOT = directory;
+  if (options.config) env.SAFEFILE_CONFIG = options.config;
+  if (options.listen) env.SAFEFILE_LISTEN = options.listen;
+  if (options.redis) env.SAFEFILE_REDIS_URLS = options.redis;
+  const config = loadConfig(env);
+  if (!isGiven("volumeRoot"))
+    throw new StartError("Name the volume's directory, as an argument or as the setting volumeRoot. --help says more.");
+  return config;
+}
+
+function settings(directory: string | undefined, options: Options): Config {
+  const config = readSettings(directory, options);
+  // It is not made here: a mistyped name or a missing mount would become an empty volume.
+  if (!existsSync(config.volumeRoot))
+    throw new StartError(
+      `${JSON.stringify(config.volumeRoot)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
+    );
+  return config;
+}
+
+/** Replaces this process, so that the replica itself gets the signals and gives the exit code. */
+const become = (...args: string[]): never => process.execve!(process.execPath, [process.execPath, ...args], env);
+
+const DIRECTORY = "the volume, which must exist (setting: volumeRoot)";
+export const program: Command = new Command("safefile-server")
+  .description("Serves a directory as a Safefile volume. Starts a Redis of its own where none is configured.")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--listen <ADDRESS>", "host:port or unix:PATH; repeatable (default: 127.0.0.1:7420)", listed)
+  .option("--redis <URL>", "a Redis that all replicas of the volume share; give 1, 3 or 5", listed)
+  .option("--config <FILE>", "the file of settings (default: ./safefile.yaml, if it exists)", exact)
+  .version(VERSION)
+  .addHelpText("after", "\nArguments win over SAFEFILE_* variables, and those over the file. SIGTERM drains.")
+  .configureHelp({ showGlobalOptions: true })
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
+  .action(async (directory: string | undefined, options: Options) => {
+    const config = settings(directory, options);
+    Object.assign(env, nodeVariables(config));
+    if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+    const { serveEmbedded } = await import("./embedded.js");
+    await serveEmbedded(config);
+  });
+
+program
+  .command("recover")
+  .description("recover the volume after a power cut, and end; needs no Redis")
+  .argument("[DIR]", DIRECTORY, exact)
+  .action((directory: string | undefined) => {
+    settings(directory, program.opts());
+    become(REPLICA_MAIN, "recover");
+  });
+
+program
+  .command("repair")
+  .description("make again what the volume has lost below .safefile, and say what is gone; stop all replicas first")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--dry-run", "change nothing")
+  .option("--skip-contents", "read only records, which is faster; `safefile verify` reads the contents later")
+  .option("--give-up-keys", "go on without the packs whose key is not in packKeyFile")
+  .action((directory: string | undefined, given: Record<string, boolean>, { options }: Command) => {
+    settings(directory, program.opts());
+    const flags = options.flatMap((option) => (given[option.attributeName()] ? (option.long ?? []) : []));
+    become(REPLICA_MAIN, "repair", ...flags);
+  });
+
+program
+  .command("rebuild")
+  .description("make a volume anew from its mirror; after an interruption, the same command goes on")
+  .argument("<DIR>", "an empty or missing directory", exact)
+  .requiredOption("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
+  .addOption(
+    new Option(
+      "--as-of <TIME>",
+      "the last state before this time: 10:30, yesterday, 2h or 2026-05-04T13:00:00Z",
+    ).conflicts("snapshot"),
+  )
+  .option("--snapshot <NAME>", "give the files of this snapshot's tree its revisions", exact)
+  .option("--path <TREE>", "write only the live files of this tree; the history is whole all the same", exact)
+  .option("--key-file <FILE>", "the keys of an encrypted volume (setting: packKeyFile)", exact)
+  .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
+  .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
+    if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
+    readSettings(directory, program.opts());
+    become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
+  });
+
+/** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */
+async function setUp(command: (all: typeof import("./setup/commands.js")) => Promise<string[]>): Promise<void> {
+  if (program.opts<Options>().config) throw new StartError("--config has no effect here: the settings are in DIR.");
+  process.stdout.write(`${(await command(await import("./setup/commands.js"))).join("\n")}\n`);
+}
+
+const SETUP = "the directory that `init` has written";
+const HOST = "a name or IP address by which clients reach this host, for the certificate; repeatable";
+
+program
+  .command("init")
+  .description("write a set-up for production: settings, certificates, a token, policies, Redis and units of systemd")
+  .argument("<DIR>", "a missing or empty directory, such as /etc/safefile", exact)
+  .requiredOption("--data <DIR>", "the volume; it is made if its parent exists", exact)
+  .option("--mirror <URL>", "the second copy of the history: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
+  .option("--replicas <N>", "how many replicas run on this host", exact, "2")
+  .option("--host <NAME>", `${HOST} (default: its host name)`, listed)
+  .option("--user <NAME>", "who runs the replicas; made if missing (default: safefile; without root, you)", exact)
+  .option("--metrics <ADDRESS>", "where the first replica serves metrics", exact, "127.0.0.1:9464")
+  .addHelpText(
+    "after",
+    "\nHere --listen is the first replica's address, 0.0.0.0:7420 by default. Each further replica takes the next ports." +
+      "\nWithout --redis, the set-up has a Redis on loopback, at the port before the first replica's.",
+  )
+  .action((directory: string, flags) => setUp(({ init }) => init(directory, { ...flags, ...program.opts() })));
+
+program
+  .command("add-replica")
+  .description("write the unit of one more replica into a set-up, with the next ports")
+  .argument("<DIR>", SETUP, exact)
+  .hook("preAction", refuseGlobalOptions)
+  .action((directory: string) => setUp(({ addReplica }) => addReplica(directory)));
+
+program
+  .command("renew")
+  .description("give the replicas of a set-up a new certificate, which they take within 10 seconds")
+  .argument("<DIR>", SETUP, exact)
+  .option("--host <NAME>", `one more: ${HOST}`, listed)
+  .hook("preAction", refuseGlobalOptions)
+  .action((directory: string, { host }) => setUp(({ renew }) => renew(directory, host)));
+
+function refuseGlobalOptions(command: Command): void {
+  const [given] = Object.keys(program.opts());
+  if (given) throw new StartError(`--${given} has no effect on ${command.name()}. Nothing was changed.`);
+}

@@ -1,0 +1,18 @@
+import { lstatSync } from "node:fs";
+import path from "node:path";
+
+/** What tells a volume's `.safefile` from any other, also for a user of another host who may not look into it. */
+export interface StoreMark {
+  readonly inode: bigint;
+  /** Undefined where the file system does not tell it. */
+  readonly createMs: number | undefined;
+}
+
+/** Read once at the start, so that the answer does not wait for a volume that hangs. */
+export function storeMarkOf(root: string): StoreMark | undefined {
+  const found = lstatSync(path.join(root, ".safefile"), { bigint: true, throwIfNoEntry: false });
+  if (!found) return undefined;
+  // Without a time of birth, Node gives none or the change time.
+  const isBorn = found.birthtimeNs > 0n && found.birthtimeNs !== found.ctimeNs;
+  return { inode: BigInt.asUintN(64, found.ino), createMs: isBorn ? Number(found.birthtimeMs) : undefined };
+}
