@@ -45,8 +45,8 @@ async function tell(story: Story, cleanup: Cleanup, dir: string, limit: number):
   const cluster = await Cluster.start(cleanup, volume, path.join(dir, "mirror"));
   try {
     const { a, b, redis } = cluster;
-    story.say(`Replica A  ${a.address}  process ${a.pid}  incarnation ${a.incarnation}`);
-    story.say(`Replica B  ${b.address}  process ${b.pid}  incarnation ${b.incarnation}`);
+    story.say(`Replica A  ${a.address}  process ${a.pid}  id ${a.incarnation}`);
+    story.say(`Replica B  ${b.address}  process ${b.pid}  id ${b.incarnation}`);
     story.say(
       `Redis      ${redis.url.slice("redis://".length)}  process ${redis.pid}  append-only, with an fsync for each write`,
     );

@@ -63,9 +63,9 @@ export async function race(story: Story, cluster: Cluster): Promise<void> {
   );
   await report(story, survivor, tally);
 
-  story.check(await ends(cluster), `replica A has cleaned up after B and closed its incarnation ${b.incarnation}`);
+  story.check(await ends(cluster), `replica A has cleaned up after B and closed its run ${b.incarnation}`);
   await cluster.startB();
-  story.say("B starts again as a new incarnation. From now on it exports its traces.");
+  story.say("B starts again, with a new id. From now on it exports its traces.");
   story.figure(
     `${many(INCREMENTS, "increment")} by competing writers at two replicas, one of which was killed: none lost, longest pause ${pause}`,
   );
@@ -117,7 +117,7 @@ async function report(story: Story, client: SafefileClient, tally: Tally): Promi
 /** Whether the surviving replica has noticed the dead incarnation and closed it. */
 async function ends({ a, b }: Cluster): Promise<boolean> {
   const untilMs = performance.now() + ENDED_MS_MAX;
-  const isEnded = () => a.logs().includes(`"ended dead incarnations"`) && a.logs().includes(b.incarnation);
+  const isEnded = () => a.logs().includes(`"cleaned up after dead replicas"`) && a.logs().includes(b.incarnation);
   while (!isEnded() && performance.now() < untilMs) await sleep(50);
   return isEnded();
 }

@@ -88,7 +88,7 @@ export class DueCaptures {
     const what = status.error ? failure : "could not capture some entries";
     const problem = `The scheduled capture of ${path || "the volume"} ${what}.`;
     const run = Number(job.key?.split(".").at(-1));
-    this.failed(name, run, path, problem, ` \`safefile captures ${job.id}\` has the cause.`);
+    this.failed(name, run, path, problem, ` \`safefile jobs ${job.id}\` has the cause.`);
   }
 
   private async lastStart({ name, runs }: StoredSchedule): Promise<Seen> {
@@ -139,7 +139,7 @@ export class DueCaptures {
     if (nowMs - sinceMs < Math.max(STALLED_MS, STALLED_SHARE * (sinceMs - seen.startMs))) return;
     const { path } = job.request;
     const problem = `The scheduled capture of ${path || "the volume"} makes no progress, and no later one begins.`;
-    const advice = ` Unless it is copying a huge file, end it with \`safefile cancel-capture ${job.id}\`, or restart its replica.`;
+    const advice = ` Unless it is copying a huge file, end it with \`safefile jobs cancel ${job.id}\`, or restart its replica.`;
     // The success of this very capture ends the incident, too.
     this.failed(name, seen.run - 1, path, problem, advice);
   }

@@ -58,7 +58,7 @@ export const CAPTURES: jobs.JobKind<CaptureRequest, CaptureEntry> = {
   idKey: "capture_id",
   kept: "What was captured stays",
   smaller: "capture smaller trees",
-  whereIds: "use an id from `safefile captures`. Captures are kept for 30 days, and of a schedule only the newest ones",
+  whereIds: "use an id from `safefile jobs`. Captures are kept for 30 days, and of a schedule only the newest ones",
   // Nobody waits for a scheduled capture, so it spares the volume the walk that counts.
   firstEntry: ({ creator, request }) => ({
     status: { ...begunBy(creator), progress: { ...NO_COUNTS, state: "RUNNING", counting: !request.isScheduled } },

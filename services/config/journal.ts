@@ -31,7 +31,7 @@ export const journalSettings = {
     100_000,
     1,
     10_000_000,
-    "For how many paths a replica remembers the file's attributes and its baton. This saves calls to the volume and shows cheaply whether another program has changed the file.",
+    "For how many paths a replica remembers the file's attributes and its ownership record. This saves calls to the volume and shows cheaply whether another program has changed the file.",
   ),
   checkpointMs: number(
     10_000,

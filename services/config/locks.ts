@@ -61,7 +61,7 @@ export const lockSettings = {
     1_000,
     1,
     1_000,
-    "How many paths and trees one client lock may cover. The epoch of each one's baton is raised and flushed when the lock is acquired.",
+    "How many paths and trees one client lock may cover. Acquiring the lock writes and flushes a record for each.",
   ),
   lockPathBytesMax: number(
     256 * KiB,
@@ -110,6 +110,6 @@ export const lockSettings = {
     100,
     1,
     10_000,
-    "Time between the two looks at the lock tables that must show the same deadlock before a request has to give way.",
+    "Time between the two checks of the lock tables that must show the same deadlock before a request has to give way.",
   ),
 };

@@ -18,7 +18,7 @@ export const replicaSettings = {
     2_000,
     0,
     10_000,
-    "How long a replica that has changed a file twice in a row keeps its baton; on a local volume only under load. Its next change then takes one rename less. Other replicas do not wait for it. 0 keeps none.",
+    "How long a replica that has changed a file twice in a row keeps its ownership of the file; on a local volume only under load. Its next change then takes one rename less. Other replicas do not wait for it. 0 keeps none.",
   ),
   baseSettleMs: number(
     5_000,

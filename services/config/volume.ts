@@ -26,7 +26,7 @@ export const volumeSettings = {
     )
     .optional()
     .describe(
-      "The room that is [kept for emptying a full volume](troubleshooting.md#the-volume-is-full), and so the size of the largest pack. Without it, that follows the size of the volume. Set it for a quota that `df` does not show on a network volume. 0 keeps no reserve.",
+      "The free space that is [kept for emptying a full volume](troubleshooting.md#the-volume-is-full), and so the size of the largest pack. Without it, that follows the size of the volume. Set it for a quota that `df` does not show on a network volume. 0 keeps no reserve.",
     ),
   logLevel: z
     .enum(["silent", "error", "warn", "info", "debug"])

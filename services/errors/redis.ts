@@ -5,7 +5,7 @@ import { addressText, groupOf } from "./redis-url.js";
  * reply may quote the command, with paths and passwords in it, so it is never logged or sent to callers (I15).
  */
 const REPLIES: Readonly<Record<string, string>> = {
-  OOM: "is full (OOM): give it more maxmemory, or make room",
+  OOM: "is full (OOM): give it more maxmemory, or free some of its memory",
   READONLY:
     "is a replica and takes no changes (READONLY): the address must lead to the primary, and Safefile looks it up again",
   NOPERM: "denies this user a right that Safefile needs (NOPERM): docs/production.md lists the rights",

@@ -27,9 +27,9 @@ export class OlderReplicaError extends VolumeUnavailableError {
 export class VolumeFullError extends RecoveryError {
   constructor(
     cause: unknown,
-    what = "The volume has no room left for this change.",
+    what = "The volume has no free space left for this change.",
     metadata: Facts["metadata"] = {},
-    advice = "make room, then try again",
+    advice = "free some space, then try again",
   ) {
     super("VOLUME_FULL", "RESOURCE_EXHAUSTED", `${what} Nothing was changed; ${advice}.`, { metadata, cause });
   }
@@ -62,7 +62,7 @@ export class VolumeRefusalError extends RecoveryError {
 
 /** How to finish a large transaction whose plan is lost. */
 export const restoreAdvice = (operationId: string): string =>
-  `Finish it with \`safefile restore DIRECTORY --tree --delete-extra --as-of-operation ${operationId}\`, after a look at what \`--dry-run\` lists.`;
+  `Finish it with \`safefile restore DIRECTORY --delete-extra --as-of-operation ${operationId}\`, after you have checked what \`--dry-run\` lists.`;
 
 /** The only error with the outcome COMMITTED. With `isGivenUp`, the service no longer tries to publish the change. */
 export class NotPublishedError extends RecoveryError {
@@ -95,8 +95,11 @@ interface Explanation {
 }
 
 const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation } = {
-  full: { what: "The volume has no space or no inodes left for this change", advice: "make room, then try again" },
-  quota: { what: "A quota of the volume is used up", advice: "make room or raise the quota, then try again" },
+  full: {
+    what: "The volume has no space or no inodes left for this change",
+    advice: "free some space, then try again",
+  },
+  quota: { what: "A quota of the volume is used up", advice: "free some space or raise the quota, then try again" },
   denied: {
     what: "The service's user lacks a right to the file or its directory, or one of them is immutable",
     advice: "an administrator can grant the right or remove the protection",

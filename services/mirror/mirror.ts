@@ -202,7 +202,7 @@ export class Mirror {
   /** The last whole state must stay until the next has arrived, also at the price of what was purged (I22). */
   private unpruned(error: MirrorStoreError): MirrorStoreError {
     const mebibytes = Math.max(1, Math.ceil(this.shipper.pendingBytes / 2 ** 20));
-    const why = `${error.why.replace(/\.$/, "")}. Its last whole state stays, with all that was purged since: nothing else could rebuild the volume. The next state needs about ${mebibytes} MiB beside it. If room is what lacks, make that much and prune again; or set a new mirrorUrl, and delete this mirror after \`safefile mirror wait\``;
+    const why = `${error.why.replace(/\.$/, "")}. Its last whole state stays, with all that was purged since: nothing else could rebuild the volume. The next state needs about ${mebibytes} MiB beside it. If the mirror is full, free that much and prune again; or set a new mirrorUrl, and delete this mirror after \`safefile mirror wait\``;
     return new MirrorStoreError(this.url, "cleaned", why, error);
   }
 

@@ -49,7 +49,7 @@ export function compose<Source>(runs: readonly Run<Source>[], ofLender: readonly
       continue;
     }
     const end = run.offset + run.length;
-    if (end > starts.at(-1)!) throw new RangeError("a content borrows more than its lender has");
+    if (end > starts.at(-1)!) throw new RangeError("a delta takes more than its base has");
     for (let position = run.offset, at = lastNotAbove(starts, position); position < end; at++) {
       const { source, offset } = ofLender[at]!;
       const length = Math.min(end, starts[at + 1]!) - position;

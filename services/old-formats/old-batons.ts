@@ -43,7 +43,10 @@ export async function removeOldBatons(
       const kept = `found/baton.${baton.hash}.${baton.epoch}.${baton.last}`;
       await succeeded(volume.makeDirectory(volume.control("found")), ["EEXIST"]);
       if (await succeeded(volume.rename(volume.control(batonName(baton)), volume.control(kept)), GONE))
-        warn(`a baton of format 2 is kept as ${kept}`, new Error(`no pack has its operation ${baton.last}`));
+        warn(
+          `an ownership record of format 2 is kept as ${kept}`,
+          new Error(`no pack has its operation ${baton.last}`),
+        );
     }
     await removeTree(volume, directory);
   });

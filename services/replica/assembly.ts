@@ -174,7 +174,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       stuck: (incarnation, error) => {
         if (error instanceof UnpublishedError) notices.unpublished(incarnation, notPublished(error));
         else notices.failed(error, "", incarnation);
-        log.error({ incarnation, error: String(error) }, "a dead incarnation cannot be ended yet");
+        log.error({ incarnation, error: String(error) }, "the cleanup after a dead replica has to wait");
       },
       clock: clockNotices(notices.incidents),
       held: (heldMs) => noticeHeld(notices.incidents, heldMs),

@@ -29,7 +29,7 @@ export async function handOver(
   await writer.close();
   if (left) throw new Error(left);
   if (!(await survivor.closeOwn())) throw new Error("a staged file is left");
-  log.info("closed this incarnation; nothing of it is left to resolve");
+  log.info("closed this run of the replica; nothing of it is left to resolve");
 }
 
 /** Why a survivor has to resolve this incarnation although its changes have ended; undefined when none has to. */

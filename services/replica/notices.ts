@@ -137,13 +137,13 @@ export class Notices {
   }
 
   batonMended(path: string): void {
-    const message = `The baton of ${path} was missing in .safefile/batons, and was made anew from the journals. No revision is lost. Find out what removes files there.`;
+    const message = `The ownership record of ${path} was missing in .safefile/batons, and was made anew from the journals. No revision is lost. Find out what removes files there.`;
     this.incidents.report({ kind: "CORRUPTION", message, path }, "baton");
   }
 
   barrierHeld(error: Error | undefined): void {
     if (!error) return void this.incidents.close("barrier");
-    const message = `Batons are not retired, so each changed path keeps two inodes. Changes go on. ${error.message}`;
+    const message = `The ownership records in .safefile/batons are not cleaned up, so each changed path keeps two inodes. Changes go on. ${error.message}`;
     this.incidents.open("barrier", { kind: "VOLUME", message });
   }
 

@@ -47,7 +47,7 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
     behindHeads > 0 &&
       `${many(behindHeads, "path has", "paths have")} later revisions. \`safefile status\` lists what differs, and \`safefile capture\` records it.`,
     tree !== "" &&
-      `Only ${JSON.stringify(tree)} has live files. \`safefile restore --tree --as-of ${timeText(Date.now())} PATH\` brings others back.`,
+      `Only ${JSON.stringify(tree)} has live files. \`safefile restore --as-of ${timeText(Date.now())} PATH\` brings others back.`,
     tree !== "" &&
       rebuilt.schedules > 0 &&
       "The schedules are left out: a capture would record all other files as deleted.",

@@ -270,7 +270,7 @@ export class Replica implements ReplicaState {
     const { incarnation, index } = this.components.engine;
     const isAlive = await pulse.probe(() => incarnation.beat());
     if (!isAlive && !this.closing.signal.aborted) {
-      this.leave("this incarnation was declared dead by another replica");
+      this.leave("this replica was declared dead by another replica");
       return;
     }
     // Without Redis, the heartbeat on the volume is enough.

@@ -55,7 +55,7 @@ export class Upkeep {
       "the end of large transactions": () => this.endLarge(),
       "the lowering of modes": () => engine.volume.lowerModes?.(),
       "the publication of waiting changes": () => this.publishWaiting(),
-      "the look at what a replay has left": () => this.lookAtReplay(),
+      "the check of what a replay has left": () => this.lookAtReplay(),
       "resending to the index": () => this.resend(),
       "the budget of the index": (signal) => engine.budget.tend(signal),
       "the takeover of restores": () => restores.look(),
@@ -67,7 +67,7 @@ export class Upkeep {
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => verifier.runIfDue(signal),
-      "the look at the mirror": mirror && (() => mirror.look()),
+      "the check of the mirror": mirror && (() => mirror.look()),
       "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.tend(signal)),
     } satisfies Partial<Chores>;
   }
@@ -91,7 +91,7 @@ export class Upkeep {
     if (rebuilt) this.components.notices.rebuilt(rebuilt);
     const ended = await survivor.look();
     if (ended.length === 0) return;
-    this.log.info({ incarnations: ended }, "ended dead incarnations");
+    this.log.info({ incarnations: ended }, "cleaned up after dead replicas");
   }
 
   private async endLarge(): Promise<void> {

@@ -133,7 +133,7 @@ export const PERIODIC = {
   "the end of large transactions": { does: "publishes or discards those that their owners have left", ...beat },
   "the lowering of modes": { does: "makes directories read-only again that a dead replica has opened", ...beat },
   "the publication of waiting changes": { does: "tries committed changes again that have met an obstacle", ...beat },
-  "the look at what a replay has left": { does: "reports paths that a replay could not bring back", ...beat },
+  "the check of what a replay has left": { does: "reports paths that a replay could not bring back", ...beat },
   "resending to the index": { does: "sends changes again that Redis has lost", ...beat },
   "the budget of the index": { does: "takes packed revisions out of Redis", ...beat },
   "the takeover of restores": { does: "goes on with those of dead replicas", ...beat },
@@ -154,7 +154,7 @@ export const PERIODIC = {
     from: "serving",
     isDuty: true,
   },
-  "the look at the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
+  "the check of the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
   "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },
 } as const satisfies Record<string, Row & Period>;
 
@@ -166,7 +166,7 @@ const OF_THE_HISTORY = {
   prune: { does: "packs, then removes all that the policies do not keep", priority: "normal" },
   purge: { does: "removes revisions from every file of the store", priority: "normal" },
   "packing and merging": {
-    does: "makes room on a full volume, or merges the tables that many transactions have added",
+    does: "frees space on a full volume, or merges the tables that many transactions have added",
     priority: "normal",
   },
   "repair of the store": { does: "writes a damaged pack or head table anew", priority: "normal" },

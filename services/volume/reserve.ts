@@ -91,7 +91,7 @@ export class Reserve {
   admission(): Promise<void> | undefined {
     if (this.spenders.size > 0)
       return Promise.reject(
-        new VolumeFullError(undefined, "The volume is full, and room is being made.", {}, "try again"),
+        new VolumeFullError(undefined, "The volume is full, and space is being freed.", {}, "try again"),
       );
     return this.isShort ? this.fill().catch(() => undefined) : undefined;
   }

@@ -153,7 +153,7 @@ test("a scheduled capture that hangs is an incident in each replica, until it en
   for (const ms of [MINUTE_MS, INTERVAL_MS, INTERVAL_MS]) await after(ms, ...all);
   assert.equal(state.open.size, 0);
   assert.equal(await after(INTERVAL_MS, ...all), 0);
-  assert.equal([...state.open.values()].filter((each) => /makes no progress.*cancel-capture/.test(each)).length, 2);
+  assert.equal([...state.open.values()].filter((each) => /makes no progress.*jobs cancel/.test(each)).length, 2);
   await end();
   assert.equal(await after(MINUTE_MS, ...all), 1);
   assert.equal(state.open.size, 0);

@@ -34,7 +34,7 @@ test("a capture warns of too little room, and stops while writers still have som
   const { code, stdout, stderr } = await run("capture");
   assert.equal(code, 1, stdout + stderr);
   assert.match(stdout, /so it may stop early, before the volume is full\ncaptured part of the volume: [1-9]\d* new/);
-  assert.match(stderr, /The capture could not go on.*too little room for writers/s);
+  assert.match(stderr, /The capture could not go on.*too little free space for writers/s);
   await client.write("still", randomBytes(FILE_BYTES));
   assert.equal((await client.stat("tree/0000")).revision, 1n);
 

@@ -134,7 +134,7 @@ test("I1/I11: a file for which there is no room after a power cut is never serve
   for (const name of [...CHANGED, "d/created"]) assert.deepEqual((await client.read(name)).bytes, NEW, name);
   assert.deepEqual(await names("d"), ["d/created"]);
   assert.deepEqual(holds("large"), OLD);
-  await assert.rejects(client.read("large"), { ...isFull, message: /"large" back, .*\(ENOSPC\).*make room/ });
+  await assert.rejects(client.read("large"), { ...isFull, message: /"large" back, .*\(ENOSPC\).*free some space/ });
   const calls = [client.stat("large"), client.readRevision("large", 1), names(""), client.remove("a")];
   await Promise.all([...calls, client.history.usage("")].map((call) => assert.rejects(call, isFull)));
   assert.equal((await client.history.usage("d")).usages[0]?.liveFiles, 1n);

@@ -36,7 +36,7 @@ async function checkChanges(client: SafefileClient, live: string, round: number)
       const { reason, outcome, message } = error as Refusal;
       assert.deepEqual([reason, outcome], ["VOLUME_FULL", "NOT_COMMITTED"], `${name}: ${message}`);
       // The second is for the moments in which a checkpoint, or the recovery of a dead replica, uses the reserve.
-      assert.match(message, /make room|room is being made/, name);
+      assert.match(message, /free some space|space is being freed/, name);
       assert.equal(holds(), before, `${name} was refused`);
     }
   };

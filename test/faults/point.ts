@@ -66,7 +66,7 @@ async function whenAdmitted(change: () => Promise<unknown>): Promise<void> {
     try {
       return void (await change());
     } catch (error) {
-      if (!/room is being made/.test(String(error)) || performance.now() > untilMs) throw error;
+      if (!/space is being freed/.test(String(error)) || performance.now() > untilMs) throw error;
     }
   }
 }

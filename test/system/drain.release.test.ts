@@ -132,7 +132,7 @@ test("I1, I7: SIGTERM under load loses no acknowledged change, and leaves nothin
   const exit = await one.stop();
   await writers;
   assert.deepEqual(exit, { code: 0, signal: null }, one.logs());
-  assert.match(one.logs(), /closed this incarnation/);
+  assert.match(one.logs(), /closed this run/);
   await assertHandedOver(world);
   await check(world, all);
   const refused = all.filter(({ answer }) => answer.code !== "OK").map(({ answer }) => said(answer));

@@ -196,7 +196,7 @@ test("I11: a full volume refuses changes at once, and is an incident that is rec
   assert.equal(Buffer.from((await client.read("a.txt")).bytes).toString(), "a");
   await rm(filler);
   // Changes are refused until a checkpoint that has begun on the reserve has ended.
-  const isRefused = (error: Error) => assert.match(error.message, /room is being made/);
+  const isRefused = (error: Error) => assert.match(error.message, /space is being freed/);
   await until(async () => (await client.write("b.txt", large).catch(isRefused)) !== undefined);
   assert.match((await eventually(client, IncidentKind.VOLUME, isOver)).message, /full/);
 });

@@ -97,7 +97,7 @@ test("an address that is in use is refused, and the incarnation is closed", asyn
   const { address } = world.replica;
   const failure = await refusal({ env: { SAFEFILE_LISTEN: address } });
   assert.ok(failure.includes(`another program listens on ${address}`), failure);
-  assert.match(failure, /closed this incarnation/);
+  assert.match(failure, /closed this run/);
 });
 
 test("a directory that cannot be served is refused with a clear message", async () => {

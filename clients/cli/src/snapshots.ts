@@ -66,7 +66,7 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
   if (capture) await noteAlarms(context, volumePath(typed));
   if (snapshot.leftOutCount > 0n)
     throw new CliError(
-      `The snapshot ${name} is made, but its capture left out ${count(Number(snapshot.leftOutCount), "path")}. It has their last recorded state, if any. Mend the cause or give --exclude, and make another one.`,
+      `The snapshot ${name} is made, but its capture left out ${count(Number(snapshot.leftOutCount), "path")}. It has their last recorded state, if any. Fix the cause or give --exclude, and make another one.`,
       EXIT.partial,
     );
 }

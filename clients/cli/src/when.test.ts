@@ -40,7 +40,19 @@ test("a time is a date, a time of day or both, or how long ago; without a zone i
 });
 
 test("a text that could mean two times is refused", () => {
-  const texts = ["", "10", "m", "-10m", "6M", "1 month", "10:3", "10:30pm", "4.5.2026", "2026-05-04Z", "yesterday10:30"];
+  const texts = [
+    "",
+    "10",
+    "m",
+    "-10m",
+    "6M",
+    "1 month",
+    "10:3",
+    "10:30pm",
+    "4.5.2026",
+    "2026-05-04Z",
+    "yesterday10:30",
+  ];
   for (const text of [...texts, "2026-05-04T", "2026-05-04 11:00 CET", "99999999999999w"]) {
     assert.throws(() => parseWhen(text, NOW), /Give a time/, text);
   }

@@ -20,8 +20,7 @@ const ADVICE: Partial<Record<IncidentKind, string>> = {
   [IncidentKind.VOLUME]: "Check that the volume is mounted, writable and not full, and that its file server answers.",
   [IncidentKind.INDEX]: "Check Redis if this lasts or repeats. Safefile rebuilds the index from the volume by itself.",
   [IncidentKind.LOCK_BROKEN]: "Nothing. The holder has to acquire its lock again.",
-  [IncidentKind.CAPTURE]:
-    "See the cause with `safefile captures`. Changes of other programs are not protected meanwhile.",
+  [IncidentKind.CAPTURE]: "See the cause with `safefile jobs`. Changes of other programs are not protected meanwhile.",
   [IncidentKind.ALARM]: "Nothing. The alarm is closed.",
   [IncidentKind.MIRROR]: "See the cause with `safefile mirror status`. The newest changes have no second copy.",
   [IncidentKind.CLOCK]: "Check the time synchronization (NTP) of the hosts.",

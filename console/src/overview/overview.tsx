@@ -139,7 +139,7 @@ function incidentFindings(open: readonly Incident[], none: Finding): Finding[] {
 const NO_CAPTURE: Finding = {
   level: "info",
   text: (
-    <Sentence text="None is recorded. For files that other programs write, run `safefile capture --every 10m --keep-daily 7`." />
+    <Sentence text="None is recorded. For files that other programs write, run `safefile capture --every 10min --keep-daily 7`." />
   ),
 };
 

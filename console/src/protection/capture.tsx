@@ -80,7 +80,7 @@ function Result({ capture: { captureId, progress, error } }: { capture: Capture 
       {entriesFailed > 0 && (
         <>
           {" "}
-          {count(entriesFailed)} failed; <code>safefile captures {captureId}</code> says why.
+          {count(entriesFailed)} failed; <code>safefile jobs {captureId}</code> says why.
         </>
       )}
     </Notice>

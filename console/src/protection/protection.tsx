@@ -178,7 +178,7 @@ const Schedules = ({ schedules }: { schedules: readonly CaptureSchedule[] }) => 
           return state ? <Badge tone={tone}>{words(CaptureState[state])}</Badge> : <Badge>Not begun</Badge>;
         },
       }}
-      empty="You see none for this tree. An administrator sets one with “safefile capture --every 10m --keep-daily 7”."
+      empty="You see none for this tree. An administrator sets one with “safefile capture --every 10min --keep-daily 7”."
     />
   </Card>
 );

@@ -16,14 +16,14 @@ export async function freeBytesOf(volume: Volume): Promise<number> {
 }
 
 export function noRoom(cause: unknown, what = "The volume is full."): VolumeFullError {
-  const message = `${what} The capture has stopped. What it has captured stays, and no live file was changed. Make room or exclude more, then capture again.`;
+  const message = `${what} The capture has stopped. What it has captured stays, and no live file was changed. Free some space or exclude more, then capture again.`;
   return Object.assign(new VolumeFullError(cause), { message });
 }
 
 export async function assertRoom(volume: Volume, sizeBytes: number, path: string): Promise<void> {
   if (sizeBytes <= (await freeBytesOf(volume))) return;
   const mib = Math.ceil(sizeBytes / 1024 ** 2);
-  throw noRoom(undefined, `The next ${mib} MiB, from ${path} on, would leave too little room for writers.`);
+  throw noRoom(undefined, `The next ${mib} MiB, from ${path} on, would leave too little free space for writers.`);
 }
 
 export interface CaptureRoom {

@@ -155,7 +155,7 @@ export class Compaction {
       if (scanned.type === "operation") {
         const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
         if (hasCommitted === undefined) {
-          const why = new Error(`the batons do not tell whether ${scanned.record.operation} committed`);
+          const why = new Error(`the ownership records do not tell whether ${scanned.record.operation} committed`);
           this.dependencies.warn(`the rest of the journal ${incarnation} is compacted later`, why);
           return false;
         }

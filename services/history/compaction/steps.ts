@@ -103,7 +103,7 @@ export function keptBytesOf(packs: readonly ListedPack[], expiredIn: (pack: List
 export function noRoomFor(keptBytes: number, cause: unknown): VolumeFullError {
   const mib = Math.ceil(keptBytes / 1024 ** 2) || 1;
   const what = `One pack cannot be pruned: what has to be copied out of it, about ${mib} MiB or a whole file, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
-  const advice = "choose a policy that keeps less, delete files or make room, then try again";
+  const advice = "choose a policy that keeps less, delete files or free other space, then try again";
   const error = new VolumeFullError(cause);
   return Object.assign(error, { message: `${what} To go on, ${advice}.` });
 }

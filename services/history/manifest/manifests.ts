@@ -105,7 +105,9 @@ export class Manifests {
     if (name && numberOf(name) < numberOf(seen.name))
       throw new ManifestLostError(`it is number ${numberOf(name)}, and number ${numberOf(seen.name)} has counted`);
     throw new ManifestLostError(
-      name ? `${MANIFESTS}/${name} and its copy are damaged or missing` : `${HISTORY}/ has no baton`,
+      name
+        ? `${MANIFESTS}/${name} and its copy are damaged or missing`
+        : `${HISTORY}/ has no pointer to its manifest (baton.*)`,
     );
   }
 
@@ -187,7 +189,7 @@ export class Manifests {
         if (next) await this.remove(seen.name);
         return next !== undefined;
       }
-      throw new Error(`the baton of the history moved away ${ATTEMPTS_MAX} times`);
+      throw new Error(`the pointer to the manifest moved away ${ATTEMPTS_MAX} times`);
     });
   }
 

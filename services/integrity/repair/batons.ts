@@ -43,14 +43,17 @@ export class BatonRepair {
     // Such a `.born` would keep its path from ever getting a baton.
     const stuck = [...survey.batons].filter(([hash, { newest }]) => !isCold && !newest && !paths.has(hash));
     if (stuck.length > 0)
-      await report.step(`free ${counted(stuck.length, "path")} without a baton and without a record`, async () => {
-        for (const file of stuck.flatMap(([, { files }]) => files)) await keepFound(volume, file);
-      });
+      await report.step(
+        `free ${counted(stuck.length, "path")} without an ownership record and without a revision`,
+        async () => {
+          for (const file of stuck.flatMap(([, { files }]) => files)) await keepFound(volume, file);
+        },
+      );
     if (paths.size === 0) return;
     const some = [...paths.values()].slice(0, NAMED_MAX).map((path) => JSON.stringify(path));
     const named = `${some.join(", ")}${paths.size > NAMED_MAX ? ", ..." : ""}`;
     await report.step(
-      `make the lost or outdated batons of ${counted(paths.size, "path")} again: ${named}`,
+      `make the lost or outdated ownership records of ${counted(paths.size, "path")} again: ${named}`,
       async () => {
         for (const [hash, path] of paths) {
           for (const file of survey.batons.get(hash)?.files ?? [])

@@ -113,7 +113,7 @@ export class ManifestRepair {
     const { volume } = this;
     const { batons } = this.findings.manifests;
     if (batons.join() !== name)
-      await report.step(`make the baton of the history name the manifest ${name}`, async () => {
+      await report.step(`point the history to the manifest ${name}`, async () => {
         if (!batons.includes(name)) await manifests.giveBaton(name);
         for (const other of batons) if (other !== name) await keepFound(volume, batonOfManifest(other));
       });

@@ -39,7 +39,7 @@ export async function* checkBatons(
 /** Finds the batons that are lost, and makes them anew. Their paths would seem to end at an older revision. */
 export async function* checkLostBatons({ lostBatons, dryRun }: VerifyScope): AsyncGenerator<Finding> {
   for (const path of await lostBatons.mend({ dryRun })) {
-    const message = `The baton of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
+    const message = `The ownership record of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
     yield { problem: "MISSING", path, repaired: !dryRun, message };
   }
 }

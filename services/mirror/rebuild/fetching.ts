@@ -50,7 +50,7 @@ export class Fetching {
     const freeBytes = (await volume.space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
     if (freeBytes < sizeBytes)
       throw new RebuildRefusedError(
-        `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Make room, also for the live files.`,
+        `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Free some space, also for the live files.`,
       );
     const progress = this.report.begin("fetch", files.length, bytesOf(files));
     Object.assign(progress, { done: files.length - lacking.length, doneBytes: bytesOf(files) - sizeBytes });

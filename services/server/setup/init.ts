@@ -53,7 +53,7 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
     "Start it as root, and have it capture what other programs write:",
     "",
     `  systemctl enable --now ${shellWord(layout.at("units"))}/*`,
-    `  ${safefile} capture --every 10m --keep-last 12 --keep-hourly 24 --keep-daily 14 --keep-weekly 8 --keep-monthly 12`,
+    `  ${safefile} capture --every 10min --keep-last 12 --keep-hourly 24 --keep-daily 14 --keep-weekly 8 --keep-monthly 12`,
     ...(mirrorUrl === undefined ? [] : ["", `\`${safefile} mirror wait\` then shows that the mirror works.`]),
   ];
 }

@@ -119,7 +119,7 @@ export class Journals {
    */
   private async assertKnown(): Promise<void> {
     if (this.writer.end.sequence === 0 && !(await statMember(this.volume, this.incarnation)))
-      throw Object.assign(new Error("ENOSPC: this incarnation is not on the volume yet"), { code: "ENOSPC" });
+      throw Object.assign(new Error("ENOSPC: this replica is not on the volume yet"), { code: "ENOSPC" });
   }
 
   /** Begins a new segment if this one holds anything. Its first record aborts `unused`, which no operation has as its id. */

@@ -25,7 +25,7 @@ export const encodeLoan = ({ lender, lenderSha256, runs }: Loan): stored.Loan =>
 });
 
 export function decodeLoan({ lender, lenderSha256, runs: numbers }: stored.Loan): Loan {
-  if (!lender) throw new RangeError("the record has a loan without a lender");
+  if (!lender) throw new RangeError("the record has a delta without a base");
   const runs: Run<"own">[] = [];
   for (let at = 0, ownBytes = 0; at < numbers.length; at += 2) {
     const [place, length] = [Number(numbers[at]), Number(numbers[at + 1])];

@@ -112,7 +112,7 @@ class Chain {
         position = end;
       }
       if (runs[at] && isLent(runs[at]!) && runs[at]!.offset <= position)
-        throw new ContentCorruptError("a lender is shorter than what it lends");
+        throw new ContentCorruptError("the base of a delta is too short");
     }
   }
 

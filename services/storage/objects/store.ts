@@ -153,7 +153,7 @@ export class Store {
     const isWhole = to - from === sizeBytes;
     if ("own" in body) {
       const chunks = this.readBorrowed(content, body.of, from, to);
-      return yield* isWhole ? digested(chunks, content, "the revisions that it borrows from") : chunks;
+      return yield* isWhole ? digested(chunks, content, "the revisions that it is a delta of") : chunks;
     }
     const where = `object ${body.object}`;
     // The packs compare the digest of a whole content, unless they change between two of its chunks.
@@ -214,7 +214,7 @@ export class Store {
     if (!(error instanceof ContentCorruptError || error instanceof BackupVersionError)) throw error;
     if ((await this.packed.refresh()) !== generation) return;
     if (await this.contents.isRemoved(id)) throw new BackupVersionError({ path: id.path, revision: id.revision });
-    throw error instanceof ContentCorruptError ? error : new ContentCorruptError("a lender was removed");
+    throw error instanceof ContentCorruptError ? error : new ContentCorruptError("the base of a delta was removed");
   }
 
   /** Goes on in the pack when the object is gone, which on a network volume also happens to one that is open. */

@@ -24,7 +24,7 @@ export class OwnedBatons extends Map<FilePath, Baton> {
 
   of(path: FilePath): Baton {
     const baton = this.get(path);
-    if (!baton) throw new Error(`the baton of ${pathHash(path)} is not held`);
+    if (!baton) throw new Error(`the ownership record of ${pathHash(path)} is not held`);
     return baton;
   }
 

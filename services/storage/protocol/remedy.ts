@@ -16,8 +16,8 @@ const moveAside = (entry: Entry): string => run(`mv ${quoted(entry)} ${quoted({ 
 export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): Promise<string> {
   const code = codeOf(cause) ?? "";
   const meaning = meaningOf(code);
-  if (meaning === "full") return "To end that, make room on the volume.";
-  if (meaning === "quota") return "To end that, raise the quota, or make room within it.";
+  if (meaning === "full") return "To end that, free some space on the volume.";
+  if (meaning === "quota") return "To end that, raise the quota, or free some space within it.";
   if (meaning === "readOnly") return "To end that, make the volume writable.";
   if (!(cause instanceof NotPlainError) && !["denied", "elsewhere", "busy"].includes(meaning ?? "")) return "";
   const { directory, entry } = await lookAt(volume, path);

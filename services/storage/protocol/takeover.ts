@@ -47,6 +47,6 @@ export class Takeover {
       const taken = (await this.batons.take(path, taker.maker, claim, taker.hint)) ?? own;
       if (taken) return taken;
     }
-    throw new Error(`the baton of ${pathHash(path)} moved away ${ATTEMPTS_MAX} times`);
+    throw new Error(`the ownership record of ${pathHash(path)} moved away ${ATTEMPTS_MAX} times`);
   }
 }

@@ -30,7 +30,7 @@ export async function livingReplica(volume: Volume, watchMs: number): Promise<st
       // Opening the file makes a network file system ask its server again.
       const identity = await identityOf(volume, id);
       if (((await statMember(volume, id))?.mtimeNs ?? first) === first) continue;
-      return identity ? `process ${identity.pid} on ${identity.host}` : `incarnation ${id}`;
+      return identity ? `process ${identity.pid} on ${identity.host}` : `replica ${id}`;
     }
   }
   return undefined;

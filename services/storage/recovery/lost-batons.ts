@@ -72,7 +72,7 @@ export class LostBatons {
       this.onMended(path);
       return true;
     }
-    throw new Error(`a lost baton could not be made in ${ATTEMPTS_MAX} attempts`);
+    throw new Error(`a lost ownership record could not be made in ${ATTEMPTS_MAX} attempts`);
   }
 
   /** The base of the newest record or group has committed, whatever became of that itself. */

@@ -93,7 +93,7 @@ export class Redoer {
         : this.redoUnder({ path, known, left, seen });
       if (await isDone) return !isLive;
     }
-    throw new Error(`the baton of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
+    throw new Error(`the ownership record of ${hash} moved away ${REDO_ATTEMPTS_MAX} times during its redo`);
   }
 
   /** One attempt; false if another replica has moved the baton or fenced this redo. */

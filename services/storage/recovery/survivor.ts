@@ -197,7 +197,7 @@ export class Survivor {
     for (const operation of await this.fencedOf(incarnation)) {
       const riders = decided.get(operation)?.filter((each) => each !== operation);
       if (riders && (await this.resolver.fence(operation)) === "STOPPED")
-        await this.journals.abort(operation, "its incarnation died", riders);
+        await this.journals.abort(operation, "its replica died", riders);
     }
     for (const [path, { recorded, isOpen }] of paths) {
       await this.passOn(path, recorded);

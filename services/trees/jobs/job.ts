@@ -61,7 +61,7 @@ export const TREE_JOBS: jobs.JobKind<TreeJobRequest, TreeJobEntry> = {
   idKey: "job_id",
   kept: "Its committed batches stay",
   smaller: "lower treeBatchEntriesMax",
-  whereIds: "use an id from `safefile tree-jobs`. Jobs are kept for 30 days",
+  whereIds: "use an id from `safefile jobs`. Jobs are kept for 30 days",
   firstEntry: ({ creator }) => ({
     status: {
       ...begunBy(creator),

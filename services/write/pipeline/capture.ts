@@ -57,8 +57,8 @@ async function adopt(
     const after = await kept.stat();
     // The link has changed its change time.
     if (!isUnchanged({ ...before, ctimeNs: after.ctimeNs }, after)) {
-      const what = "The volume has no room for a copy of this file, and another program is writing to it.";
-      throw new VolumeFullError(undefined, what, {}, "stop that program or make room, then try again");
+      const what = "The volume has no free space for a copy of this file, and another program is writing to it.";
+      throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
     const special = sameSpecialBits(before, after) ? specialBitsIn(before) : undefined;
     return { content: { sha256, sizeBytes, mode, ...special, owner, xattrs, acl, body: { object } }, mtimeNs };

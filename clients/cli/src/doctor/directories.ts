@@ -23,7 +23,7 @@ export const directoryExclusive: Check = {
     }
     const seen = `${ROUNDS} races of ${RIVALS} mkdirs: ${doubled} without exactly one winner; ${ROUNDS} rmdirs beside a rename: ${removed} not refused`;
     return doubled + removed === 0
-      ? ok(seen, "A path has one baton at most, and keeps it while a change is at work.")
+      ? ok(seen, "A path has one ownership record at most, and keeps it while a change is at work.")
       : fail(seen, "Two writers could both own a path, and one change would be lost (I3): this cannot be a volume.");
   },
 };

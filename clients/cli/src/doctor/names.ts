@@ -23,7 +23,7 @@ export const createExclusive: Check = {
     }
     const seen = `name taken: ${again}; ${ROUNDS} races of ${RIVALS}: ${doubled} without exactly one winner`;
     return again === "EEXIST" && doubled === 0
-      ? ok(seen, "A staged name and a first baton are made by exactly one replica.")
+      ? ok(seen, "A staged name and a first ownership record are made by exactly one replica.")
       : fail(seen, "Two replicas could stage under one name and mix their bytes: this cannot be a volume.");
   },
 };

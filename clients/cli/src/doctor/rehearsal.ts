@@ -47,7 +47,7 @@ class Rehearsal {
     await this.disk.writeFile(`${at(batons)}/0`, "");
     for (let round = 1; round <= OVERWRITES; round++) {
       await this.overwrite(`${at(staging)}/${round}`, `${at(live)}/file`, round);
-      this.step = "passing on a baton";
+      this.step = "passing on an ownership record";
       await this.disk.rename(`${at(batons)}/${round - 1}`, `${at(batons)}/${round}`);
     }
     await this.create(`${at(staging)}/new`, `${at(live)}/new`);

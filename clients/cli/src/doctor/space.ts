@@ -24,8 +24,8 @@ export const space: Check = {
     return freeBytes < FREE_BYTES_MIN || (counted && ffree < FREE_INODES_MIN)
       ? warn(
           seen,
-          "Each change needs room for the new content beside the old; make more before it is refused with VOLUME_FULL.",
+          "Each change needs free space for the new content beside the old; free some before changes are refused with VOLUME_FULL.",
         )
-      : ok(seen, "Each change needs room for the new content beside the old, and there is some.");
+      : ok(seen, "Each change needs free space for the new content beside the old, and there is some.");
   },
 };

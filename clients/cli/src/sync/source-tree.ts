@@ -82,6 +82,6 @@ async function refuseLeftOut({ output }: CommandContext, entries: readonly LeftO
     output.note(`safefile: ${leftOutLine(entry).replace(": left out", ": cannot be sent")}`);
   }
   throw new CliError(
-    `${count(entries.length, "path")} cannot be sent. Nothing was changed; mend them, or --exclude them.`,
+    `${count(entries.length, "path")} cannot be sent. Nothing was changed; fix them, or --exclude them.`,
   );
 }
