@@ -15,7 +15,7 @@ const MINUTE_MS = 60_000;
 export const PROCESS = [
   { what: "Node's code and libraries", bytes: 70 * MIB },
   { what: "the service's code, its small tables of fixed size, and V8's young generation", bytes: 70 * MIB },
-  { what: "the threads for the volume, for packs and for scans; idle ones end", bytes: 60 * MIB },
+  { what: "the threads for the volume, for packs, scans and staging; idle ones end", bytes: 60 * MIB },
 ] as const;
 
 interface Consumer {

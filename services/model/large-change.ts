@@ -86,8 +86,8 @@ export interface LargeChange {
   readonly yields?: boolean;
   /** Given if the caller has counted these lists already. */
   readonly load?: Load;
-  /** Reads a content that was sent. */
-  read?(sent: Sent): AsyncIterable<Uint8Array>;
+  /** Reads a range of the contents that were sent. It may span several of them. */
+  read?(range: Pick<Sent, "offset" | "sizeBytes">): AsyncIterable<Uint8Array>;
   /** Throws unless the caller may do this to all that is in a directory. */
   onDirectory?(whole: Whole): void;
   onProgress?(progress: LargeProgress): void;

@@ -43,6 +43,7 @@ export type Source =
       readonly path: FilePath;
       readonly revision: number;
       readonly sizeBytes: number;
+      /** The one that made the revision. With it a large transaction reads the record itself, and seldom calls `find`. */
       readonly operation?: OperationId | undefined;
       find(): Promise<Content>;
     }

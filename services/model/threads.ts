@@ -14,6 +14,12 @@ export class Threads {
     return this.pool.run(job, { transferList });
   }
 
+  /** Jobs under way fail. */
+  async end(): Promise<void> {
+    await this.pool?.destroy();
+    this.pool = undefined;
+  }
+
   private open(): Tinypool {
     const opened = new Tinypool({
       minThreads: 0,

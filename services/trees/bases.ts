@@ -1,14 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
-import { type Content, sameBytes } from "../model/content.js";
+import { NO_ACL } from "../model/acl.js";
+import { type Content, sameAcl, sameBytes, sameXattrs } from "../model/content.js";
+import { eachOf } from "../model/each.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
-import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
+import { type Head, ignoreDamage, outsideEtagOf, sameRights } from "../storage/protocol/heads.js";
+import { type Look, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/steady-read.js";
-import { type Stat, unless } from "../volume/volume.js";
+import { type Direction, type Stat, unless, type Verdicts } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** Up to this size a content is read at once, and stays in memory until it is packed. */
@@ -42,20 +45,73 @@ export const isExternal = ({ isHead, head }: TreeBase): boolean => !isHead || he
 export const isHeadOf = (
   { path, head }: TreeBase,
   wanted: { readonly path: FilePath; readonly revision: number },
-  { sha256 }: Content,
+  { sha256 }: Pick<Content, "sha256">,
 ): boolean =>
   path === wanted.path &&
   head?.change.revision === wanted.revision &&
   head.change.content !== undefined &&
   sameBytes(head.change.content.sha256, sha256);
 
+const NOTHING_THERE: Look = { stat: undefined, isChangeable: false, sha256: undefined };
+
+/** Whether a file is its head: by its change time, or else by `sha256`, which only a file without attributes and ACL has. */
+function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
+  if (entry?.type !== "file" || stat.type !== "file" || stat.sizeBytes !== entry.sizeBytes) return false;
+  if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs)
+    return stat.inode === entry.inode && stat.mtimeNs === entry.mtimeNs;
+  if (!sha256 || !content || !sameBytes(sha256, content.sha256)) return false;
+  return sameRights(content, stat) && sameXattrs(content.xattrs, {}) && sameAcl(content, NO_ACL);
+}
+
+/** A path that a transaction is about to ask for. `direction` is that of its `dryRun`. */
+export interface Coming {
+  readonly path: FilePath;
+  readonly direction?: Direction;
+  readonly isMissing?: boolean;
+}
+
+interface Ahead extends Coming, Pick<TreeBase, "entry" | "head"> {
+  look?: Look | undefined;
+}
+
 /** Finds what paths hold, and which revisions that is. */
 export class Bases {
+  /** Of the paths that `lookAhead` got last. */
+  private readonly ahead = new Map<FilePath, Ahead>();
+  private readonly verdicts: Verdicts = new Map();
+
   constructor(
     private readonly dependencies: TreeDependencies,
     /** Without a claim paths may be hot, so the head tables do not have their heads. */
     private readonly isClaimed: boolean,
   ) {}
+
+  /** Reads the heads of many paths, and looks at the paths in one trip where the volume can. `of` and `dryRun` use that. */
+  async lookAhead(coming: readonly Coming[], parallel: number): Promise<void> {
+    const { ahead } = this;
+    ahead.clear();
+    this.verdicts.clear();
+    const all: Ahead[] = [];
+    await eachOf(coming, parallel, async (each, at) => {
+      all[at] = { ...each, ...(await this.headOf(each.path)) };
+    });
+    const present = all.filter(({ isMissing }) => !isMissing);
+    const looks = await VolumeFiller.of(this.dependencies.volume)?.look(
+      present.map(({ path, direction, entry }) => {
+        const isRead = entry?.type === "file" && entry.sizeBytes <= SMALL_BYTES_MAX;
+        return [path, direction, isRead ? entry.sizeBytes : -1, entry?.ctimeNs ?? 0n];
+      }),
+    );
+    for (const [at, each] of present.entries()) each.look = looks?.[at];
+    for (const each of all) ahead.set(each.path, each);
+  }
+
+  /** As `Volume.dryRun`. */
+  dryRun(path: FilePath, direction: Direction): Promise<void> | undefined {
+    const ahead = this.ahead.get(path);
+    if (ahead?.direction === direction && ahead.look?.isChangeable) return undefined;
+    return this.dependencies.volume.dryRun(path, direction, false, this.verdicts);
+  }
 
   /**
    * `isMissing` spares the look at a path whose directory is not there. `etag` is the one that the caller expects: it may
@@ -63,36 +119,33 @@ export class Bases {
    */
   async of(path: FilePath, isMissing = false, etag?: string): Promise<TreeBase> {
     const { volume, heads, limits } = this.dependencies;
-    const { entry, head } = await this.headOf(path);
+    const ahead = this.ahead.get(path);
+    const { entry, head } = ahead ?? (await this.headOf(path));
     const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
     const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
-    const untouched = !isMissing && head && (await this.untouched(entry));
-    if (untouched) return { path, entry, head, stat: untouched, isHead: true };
+    // Parents come and go without revisions. A directory that has one and is gone was removed from outside.
+    const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
+    const look = isMissing ? NOTHING_THERE : ahead?.look;
+    if (look && !(hadContent && look.stat))
+      return { path, entry, head, stat: look.stat, isHead: isStillEmpty(look.stat) };
+    if (look?.stat && head && isProven(entry, head, look.stat, look.sha256))
+      return { path, entry, head, stat: look.stat, isHead: true };
     const untilMs = performance.now() + limits.baseSettleMs;
     for (let looks = 1; ; looks++) {
-      const found = isMissing ? undefined : await unless(["ENOENT"], volume.find(path));
+      const found = await unless(["ENOENT"], volume.find(path));
       await using live = found?.live;
       const stat = found?.stat;
-      // Parents come and go without revisions. A directory that has one and is gone was removed from outside.
+      if (stat && head && isProven(entry, head, stat)) return { path, entry, head, stat, isHead: true };
       const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat, stat && etag === outsideEtagOf(stat))))
-        : !hasContent(stat?.type) && !(hadDirectory && !stat);
+        : isStillEmpty(stat);
       // The cache of a network volume may show what was there before.
-      const isSure = isMissing || volume.kind === "local" || (isHead && hadContent);
+      const isSure = volume.kind === "local" || (isHead && hadContent);
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
       if (isSure || (looks > 1 && !isOld)) return { path, entry, head, stat, isHead };
       if (looks > 1) await sleep(SETTLE_STEP_MS);
       await volume.refresh(path);
     }
-  }
-
-  /** The file at a path, if its change time proves that it is its head. That takes one call instead of four. */
-  private async untouched(entry: HeadEntry | undefined): Promise<Stat | undefined> {
-    const { volume } = this.dependencies;
-    if (volume.kind !== "local" || entry?.type !== "file" || entry.ctimeNs === 0n) return undefined;
-    const stat = await unless(["ENOENT"], volume.peek(entry.path));
-    const isSame = stat?.ctimeNs === entry.ctimeNs && stat.inode === entry.inode && stat.mtimeNs === entry.mtimeNs;
-    return isSame && stat.type === "file" && stat.sizeBytes === entry.sizeBytes ? stat : undefined;
   }
 
   private async headOf(path: FilePath): Promise<Pick<TreeBase, "entry" | "head">> {

@@ -1,5 +1,5 @@
 import { type Arrival, type Rename, seenOf } from "../history/claims/workplace.js";
-import { batchesOf, eachOf } from "../model/each.js";
+import { eachOf } from "../model/each.js";
 import { sortedInSlices } from "../model/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
@@ -11,15 +11,20 @@ import type { TreeDependencies } from "./dependencies.js";
 import type { Intents } from "./intents.js";
 import type { Packing, Prepared } from "./packing.js";
 import type { Places, Workplace } from "./places.js";
-import type { StagedEntry, Staging } from "./staging.js";
-import type { Survey, Surveyed } from "./survey.js";
+import type { Order, StagedEntry, Staging } from "./staging.js";
+import type { Survey, Unit } from "./survey.js";
 
-/** The small contents of two batches are in memory, and their large files are open. */
-const BATCH_MAX = 96;
 export const PARALLEL = 32;
-/** Each step of another change waits for the paths under way, in the event loop and on the volume's thread. */
-const PARALLEL_BESIDE_OTHERS = 4;
+/** How many paths are surveyed together, and how many of them wait for the volume at once. */
+const PACE = { paths: 128, parallel: PARALLEL };
+/** Each step of another change waits for the paths under way in the event loop. */
+const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
+/** The files that are staged together. Their contents are in memory until they are packed, and large ones are open. */
+const TRIP_BYTES = 2 * 1024 * 1024;
+
+/** A path after its survey. */
+type Found = Omit<Prepared, "staged"> & Order;
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
@@ -28,6 +33,8 @@ const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly
 export class Execution {
   /** The files that move and could get no second name, as they should be at their targets. */
   readonly copied: Identified[] = [];
+  /** Those that are copied because the volume keeps old names. */
+  readonly forOldNames: Identified[] = [];
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
 
   constructor(
@@ -40,26 +47,33 @@ export class Execution {
   /** `onBatch` throws when the transaction must not go on. */
   async run(onBatch: (doneCount: number) => Promise<void>): Promise<void> {
     const { plan } = this.workplace;
+    const { all } = this.intents;
+    const underWay: { readonly staged: Promise<unknown>; readonly packed: Promise<void> }[] = [];
     let packed: Promise<void> = Promise.resolve();
     let doneCount = 0;
     try {
-      // The next batch is staged, mostly on other threads, while this one packs the last.
-      for await (const batch of batchesOf(this.intents.all, BATCH_MAX)) {
-        await using held = new AsyncDisposableStack();
-        const prepared: (Prepared | undefined)[] = [];
-        await eachOf(batch, this.parallel, async (intent, at) => {
-          prepared[at] = await this.prepare(intent, held);
-        });
-        await packed;
-        packed = this.pack(prepared, held.move());
-        packed.catch(() => undefined); // the next `await` reports it
-        doneCount += batch.length;
-        await onBatch(doneCount);
+      for (let next = 0; next < all.length; ) {
+        const { paths, parallel } = this.pace;
+        const batch = all.slice(next, next + paths);
+        next += paths;
+        for (const trip of this.tripsOf(await this.survey(batch, parallel))) {
+          // Two trips are staged, so that the volume never waits for the last file of one, while a third is packed.
+          await underWay.at(-2)?.staged;
+          if (underWay.length === 3) await underWay.shift()?.packed;
+          await onBatch(doneCount);
+          const carried = this.carry(trip, parallel / 2, packed);
+          packed = carried.packed.then(() => {
+            doneCount += trip.length;
+          });
+          packed.catch(() => undefined); // a later `await` reports it
+          underWay.push({ staged: carried.staged, packed });
+        }
       }
       await packed;
     } finally {
       await packed.catch(() => undefined);
     }
+    await onBatch(doneCount);
     for (const special of this.intents.specials.values()) await this.planSpecial(special);
     for (const phase of ["clear", "gone"] as const)
       for (const step of await sortedInSlices(this.directories[phase], deepestFirst)) await plan.add(phase, step);
@@ -67,54 +81,86 @@ export class Execution {
   }
 
   /** On a network volume the paths wait for the server, and not in the way of others. */
-  private get parallel(): number {
+  private get pace(): typeof PACE {
     const { volume, pipeline } = this.dependencies;
-    return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PARALLEL_BESIDE_OTHERS : PARALLEL;
+    return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PACE_BESIDE_OTHERS : PACE;
   }
 
-  private async pack(prepared: readonly (Prepared | undefined)[], held: AsyncDisposableStack): Promise<void> {
-    await using _files = held;
-    for (const each of prepared) if (each) await this.steps.packing.add(each);
-  }
-
-  private async prepare(intent: TreeIntent, held: AsyncDisposableStack): Promise<Prepared | undefined> {
-    const { bases, survey, staging, packing } = this.steps;
-    const unit = await survey.unitOf(intent);
-    if (!unit) return undefined;
-    staging.checkLinksBefore(unit);
-    const { base, moved, origin, place } = unit;
+  /** Undefined for an intent that needs no change of its own. */
+  private async survey(batch: readonly TreeIntent[], parallel: number): Promise<(Found | undefined)[]> {
+    const { bases, survey, staging } = this.steps;
     const lacking = (of: TreeBase | undefined) =>
       of && isExternal(of) && hasContent(of.stat?.type) ? bases.holding(of) : undefined;
-    const external = await lacking(base);
-    const movedExternal = await lacking(moved?.base);
-    const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
-    const made = intent.source && (await staging.stage(unit, holding, held));
-    const staged = moved ? await this.planMove(moved, intent.path, made, holding) : made;
-    // One rename replaces a file or link by another. A directory neither replaces nor is replaced.
-    const isRemoved = staged ? base.stat?.type === "directory" : !place || hasContent(base.stat?.type);
-    if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? place) });
-    return { unit, staged, external, movedExternal, lender: staged && (await packing.lenderOf(unit, staged)) };
+    const found: (Found | undefined)[] = batch.map(() => undefined);
+    await survey.lookAhead(batch, parallel);
+    await eachOf(batch, parallel, async (intent, at) => {
+      const unit = await survey.unitOf(intent);
+      if (!unit) return;
+      staging.checkLinksBefore(unit);
+      const { base, moved, origin } = unit;
+      const external = await lacking(base);
+      const movedExternal = await lacking(moved?.base);
+      const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
+      found[at] = { unit, external, movedExternal, holding };
+    });
+    return found;
+  }
+
+  private *tripsOf(batch: readonly (Found | undefined)[]): Generator<(Found | undefined)[]> {
+    let [from, sizeBytes] = [0, 0];
+    for (const [at, each] of batch.entries()) {
+      sizeBytes += each ? this.steps.staging.weightOf(each.unit) : 0;
+      if (sizeBytes < TRIP_BYTES && at < batch.length - 1) continue;
+      yield batch.slice(from, at + 1);
+      [from, sizeBytes] = [at + 1, 0];
+    }
+  }
+
+  /** Stages a trip at once, and packs it after the one `before` it. `packed` never ends before that one. */
+  private carry(trip: readonly (Found | undefined)[], parallel: number, before: Promise<void>) {
+    const { staging, packing } = this.steps;
+    const held = new AsyncDisposableStack();
+    const found = trip.filter((each) => each !== undefined);
+    const orders = found.filter(({ unit }) => unit.intent.source);
+    const staged = staging.stage(orders, parallel, (unit, given) => packing.lenderOf(unit, given), held);
+    const packed = staged.finally(() => before).then((entries) => this.pack(found, entries));
+    return { staged, packed: packed.finally(() => held.disposeAsync()) };
+  }
+
+  private async pack(trip: readonly Found[], entries: ReadonlyMap<Unit, StagedEntry>): Promise<void> {
+    for (const { unit, external, movedExternal, holding } of trip) {
+      const { base, moved, place } = unit;
+      const made = entries.get(unit);
+      const staged = moved ? await this.planMove(unit, moved.base, made, holding) : made;
+      // One rename replaces a file or link by another. A directory neither replaces nor is replaced.
+      const isRemoved = staged ? base.stat?.type === "directory" : !place || hasContent(base.stat?.type);
+      if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? place) });
+      await this.steps.packing.add({ unit, staged, external, movedExternal });
+    }
   }
 
   /** Plans what becomes of the source of a move. Returns what its target will hold in the end. */
   private async planMove(
-    { base }: Surveyed,
-    target: FilePath,
+    unit: Unit,
+    base: TreeBase,
     staged: StagedEntry | undefined,
     holding: Holding | undefined,
   ): Promise<StagedEntry | undefined> {
     const { stat } = base;
+    const target = unit.intent.path;
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
-    if (isCopy) this.copied.push({ path: target, inode: stat.inode });
+    const staysCopy = this.steps.staging.mustCopy(unit);
+    if (isCopy) (staysCopy ? this.forOldNames : this.copied).push({ path: target, inode: stat.inode });
     // A source that has to go first cannot take the place of its copy.
-    if (!isCopy || this.intents.isInTheWay(base.path)) {
+    if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {
       await this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;
     }
     const arrival: Arrival = [target, `${staged.content.sizeBytes} ${staged.mtimeNs} ${staged.inode}`];
     await this.planRemoval(base, { isLinked: true, arrival });
     this.steps.places.unowned.delete(target);
-    return { content: holding.content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, read: staged.read };
+    const { lender, read } = staged;
+    return { content: holding.content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, lender, read };
   }
 
   private async planSpecial(special: SpecialFile): Promise<void> {

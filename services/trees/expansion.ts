@@ -6,7 +6,7 @@ import { depthIn } from "../model/move.js";
 import { type Intent, isConditional, type Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import type { Warnings } from "../model/warnings.js";
-import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry, walk } from "../read/query/tree.js";
+import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry } from "../read/query/tree.js";
 import type { Volume } from "../volume/volume.js";
 import { Intents } from "./intents.js";
 
@@ -103,33 +103,51 @@ export async function expand(
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
       await forEachInSlices<{ readonly path: FilePath }>(list, ({ path }) => named.add(path));
 
-  const addEntry = async (whole: Whole, entry: WalkedEntry): Promise<void> => {
-    if (entry.type === "other") {
-      if (whole.action === "copy") return warnings.add(skipped(entry.path));
+  const addEntry = (whole: Whole, entry: WalkedEntry, mode?: number): void => {
+    if (entry.type !== "other") {
+      const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;
+      if (whole.action !== "copy") add(removalOf(entry, precondition, whole.action === "move"));
+      if (whole.action !== "delete") add(arrivalOf(whole, entry, mode));
+    } else if (whole.action === "copy") warnings.add(skipped(entry.path));
+    else {
       load.add(entry.path);
-      return void specials.set(entry.path, specialIn(whole, entry.path));
+      specials.set(entry.path, specialIn(whole, entry.path));
     }
-    const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;
-    if (whole.action !== "copy") add(removalOf(entry, precondition, whole.action === "move"));
-    if (whole.action === "delete") return;
-    add(arrivalOf(whole, entry, entry.type === "directory" ? (await peekAnew(volume, entry.path))?.mode : undefined));
   };
+  /** The directories that are listed next, side by side. */
+  const unlisted: { whole: Whole; path: FilePath }[] = [];
   await eachOf(wholes, PARALLEL, async (whole) => {
     const { path } = whole;
     load.remove(path);
     const found = await peekAnew(volume, path);
     if (!found) throw new PathNotFoundError({ path });
     // The survey refuses a special file.
-    if (found.type !== "directory") return await addEntry(whole, { path, type: "file" });
+    if (found.type !== "directory") return addEntry(whole, { path, type: "file" });
     change.onDirectory?.(whole);
     await checkDirectory(volume, whole);
-    const list = async (directory: WalkedEntry) =>
-      (await entriesIn(volume, directory.path)).filter((each) => whole.action !== "delete" || !named.has(each.path));
-    for await (const [entry, isLeft] of walk<WalkedEntry>({ path, type: "directory" }, list)) {
-      signal.throwIfAborted();
-      if (!isLeft) await addEntry(whole, entry);
-    }
+    addEntry(whole, { path, type: "directory" }, found.mode);
+    unlisted.push({ whole, path });
   });
+  while (unlisted.length > 0) {
+    const below: { whole: Whole; entry: WalkedEntry }[] = [];
+    await eachOf(unlisted.splice(0), PARALLEL, async ({ whole, path }) => {
+      signal.throwIfAborted();
+      await forEachInSlices(await entriesIn(volume, path), (entry) => {
+        if (whole.action === "delete" && named.has(entry.path)) return;
+        if (entry.type !== "directory") return addEntry(whole, entry);
+        // It counts from here on, so that no tree makes this list too long.
+        load.add(entry.path);
+        below.push({ whole, entry });
+      });
+    });
+    await eachOf(below, PARALLEL, async ({ whole, entry }) => {
+      signal.throwIfAborted();
+      const mode = whole.action === "delete" ? undefined : (await peekAnew(volume, entry.path))?.mode;
+      load.remove(entry.path);
+      addEntry(whole, entry, mode);
+      unlisted.push({ whole, path: entry.path });
+    });
+  }
   return await Intents.of(intents, checks, specials);
 }
 

@@ -10,6 +10,9 @@ export const makesEntry = ({ source, kind }: TreeIntent): boolean => source !== 
 
 /** The changes of a transaction, sorted by path, so a directory comes before all that is in it. */
 export class Intents {
+  /** The last answer of `isInTheWay`, which holds for all entries of a directory. */
+  private inTheWay: { readonly parent: string; readonly is: boolean } | undefined;
+
   private constructor(
     readonly all: readonly TreeIntent[],
     readonly checks: readonly Check[],
@@ -46,7 +49,10 @@ export class Intents {
 
   /** Whether a file or link takes the place of a directory above `path`, which then has to go first. */
   isInTheWay(path: FilePath): boolean {
-    return ancestorsOf(path).some((above) => this.at(above)?.source);
+    const parent = parentOf(path);
+    if (this.inTheWay?.parent !== parent)
+      this.inTheWay = { parent, is: ancestorsOf(path).some((above) => this.at(above)?.source) };
+    return this.inTheWay.is;
   }
 
   /** Every path that must not change until the commit. Some may come twice. */

@@ -21,6 +21,7 @@ import { Execution, PARALLEL } from "./execution.js";
 import type { Intents } from "./intents.js";
 import { Packing } from "./packing.js";
 import { Places } from "./places.js";
+import { Sources } from "./sources.js";
 import { Staging } from "./staging.js";
 import { Survey } from "./survey.js";
 
@@ -43,6 +44,7 @@ export class LargeAttempt {
   named: Receipt["named"];
   /** As in `Execution`. */
   copied: readonly Identified[] = [];
+  forOldNames: readonly Identified[] = [];
   private committing: Commit | undefined;
   private receipt: OperationRecord | undefined;
   private lookedMs = performance.now();
@@ -96,7 +98,8 @@ export class LargeAttempt {
     const bases = new Bases(dependencies, true);
     const places = new Places(volume, intents, workplace);
     const survey = new Survey(volume, intents, bases, places);
-    const staging = new Staging(dependencies, operation, change, bases, places, BigInt(header.timeMs) * 1_000_000n);
+    const sources = new Sources(dependencies, change);
+    const staging = new Staging(dependencies, operation, sources, places, BigInt(header.timeMs) * 1_000_000n);
     const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`);
     await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
     const execution = new Execution(intents, workplace, dependencies, { bases, places, survey, staging, packing });
@@ -107,10 +110,12 @@ export class LargeAttempt {
     });
     this.unowned = places.unowned;
     this.copied = execution.copied;
+    this.forOldNames = execution.forOldNames;
     const pages = await workplace.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;
     // The staged files and the plan must outlive a power cut, and no retired baton may come back.
+    await staging.flushes.end();
     await volume.syncAll();
     // The time of the commit, not of the start: a restore to a time in between must not contain the change.
     const timeMs = timeAfter(await clock.nowMs(), [packing.newestMs]);

@@ -20,7 +20,7 @@ import { abandoning } from "../model/waiting.js";
 import { Warnings } from "../model/warnings.js";
 import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
-import { warnOfCopies } from "../storage/protocol/moved-files.js";
+import { copiedForOldName, warnOfCopies } from "../storage/protocol/moved-files.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { admitNames } from "../write/pipeline/new-names.js";
 import { type Finished, observedStages, type Stage } from "../write/pipeline/pipeline.js";
@@ -36,6 +36,7 @@ import type { Intents } from "./intents.js";
 import { LargeAttempt } from "./large-attempt.js";
 import { Loads } from "./loads.js";
 import { Places } from "./places.js";
+import { Sources } from "./sources.js";
 import { Staging } from "./staging.js";
 import { Survey } from "./survey.js";
 
@@ -120,6 +121,7 @@ export class LargeTransactions {
     const receiptOf = async (record: OperationRecord): Promise<Receipt> => {
       const receipt = await this.published(operation, record, change);
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);
+      for (const { path } of attempt.forOldNames) warnings.add(copiedForOldName(path));
       return { ...receipt, unowned: attempt.unowned, named: attempt.named, warnings };
     };
     let earlier: OperationRecord | undefined;
@@ -183,13 +185,13 @@ export class LargeTransactions {
     const bases = new Bases(dependencies, false);
     const places = new Places(dependencies.volume, intents, undefined);
     const survey = new Survey(dependencies.volume, intents, bases, places);
-    const staging = new Staging(dependencies, operation, change, bases, places, 0n);
+    const staging = new Staging(dependencies, operation, new Sources(dependencies, change), places, 0n);
     await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
     await eachOf(intents.all, PARALLEL, async (intent) => {
       operation.signal.throwIfAborted();
       const unit = await survey.unitOf(intent);
       if (unit) staging.checkLinksBefore(unit);
-      if (unit && intent.source) await staging.validate(unit);
+      if (unit && intent.source) await staging.validate(unit, bases);
     });
     await eachOf(intents.specials.values(), PARALLEL, (special) => survey.special(special));
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };

@@ -19,6 +19,7 @@ import { readLive } from "../write/pipeline/filling.js";
 import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Drafts } from "./drafts.js";
+import type { Given } from "./sources.js";
 import type { StagedEntry } from "./staging.js";
 import { asIntent, type Surveyed, type Unit } from "./survey.js";
 
@@ -32,8 +33,6 @@ export interface Prepared {
   /** What the path holds, and what the source of a move holds, where the store lacks it. */
   readonly external: Holding | undefined;
   readonly movedExternal: Holding | undefined;
-  /** A packed revision with the bytes of the staged file. */
-  readonly lender: RevisionId | undefined;
 }
 
 interface Kept {
@@ -61,9 +60,11 @@ export class Packing {
     private readonly scratch: string,
   ) {}
 
-  /** The packed revision from which `staged` can borrow all its bytes, if any. */
-  async lenderOf({ origin, base }: Unit, { content, earlier }: StagedEntry): Promise<RevisionId | undefined> {
-    if (content.sizeBytes < LENT_BYTES_MIN || content.link) return undefined;
+  /** The packed revision from which a new file can borrow all its bytes, if any. */
+  async lenderOf({ origin, base }: Unit, given: Given): Promise<RevisionId | undefined> {
+    const { sha256, sizeBytes = 0, earlier, earlierBody } = given;
+    if (!sha256 || sizeBytes < LENT_BYTES_MIN) return undefined;
+    const content = { sha256, sizeBytes };
     const own = earlier && isHeadOf(base, earlier, content) ? base.head : undefined;
     const head = origin && !isExternal(origin) ? origin.head : own;
     const lender = head
@@ -80,7 +81,8 @@ export class Packing {
       return !layout || (layout.runs.every(({ source }) => source?.pack) && !isScattered(layout, content.sizeBytes));
     };
     try {
-      const found = head ? { body: head.body, content } : await layouts.find(lender);
+      const found =
+        head || earlierBody ? { body: head ? head.body : earlierBody, content } : await layouts.find(lender);
       if (!found || !sameBytes(found.content.sha256, content.sha256) || !(await isSound(found.body))) return undefined;
     } catch (error) {
       // The pack is damaged, or was replaced a moment ago. The bytes are then stored again.
@@ -91,7 +93,8 @@ export class Packing {
     return lender;
   }
 
-  async add({ unit, staged, external, movedExternal, lender }: Prepared): Promise<void> {
+  async add({ unit, staged, external, movedExternal }: Prepared): Promise<void> {
+    const lender = staged?.lender;
     const { moved, intent, place } = unit;
     const newBytes = lender || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
     const keptBytes = (external?.content.sizeBytes ?? 0) + (movedExternal?.content.sizeBytes ?? 0);

@@ -1,24 +1,31 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
-import { ChangedMeanwhileError, ChecksumMismatchError, RevisionCorruptError } from "../errors/index.js";
+import { createHash, hash } from "node:crypto";
+import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/workplace.js";
-import { isBorrowed, type PackedBody } from "../history/packs/pack.js";
+import { hasEntries } from "../model/acl.js";
 import { type Content, sameBytes, specialBitsIn, unsteadyIn } from "../model/content.js";
-import type { LargeChange } from "../model/large-change.js";
+import { eachOf } from "../model/each.js";
 import { LINK_MODE, linkContent, sameTarget } from "../model/link.js";
 import type { RevisionId } from "../model/loan.js";
-import type { Copied, Operation } from "../model/operation-request.js";
-import { type FilePath, parentOf } from "../model/path.js";
-import { ContentCorruptError, ownerOf, readHandle } from "../storage/objects/store.js";
+import type { Operation } from "../model/operation-request.js";
+import { parentOf } from "../model/path.js";
+import { readHandle } from "../storage/objects/store.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
-import type { Attributes, Handle, Inspected, Name, Stat } from "../volume/volume.js";
-import { pour, readLive } from "../write/pipeline/filling.js";
+import { type Made, VolumeFiller } from "../volume/fill/filler.js";
+import type { StageStep } from "../volume/fill/job.js";
+import type { Attributes, Handle, Inspected, Stat } from "../volume/volume.js";
+import { pour } from "../write/pipeline/filling.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
-import { type Bases, type Holding, isExternal, isHeadOf, NO_BODY, SMALL_BYTES_MAX, type TreeBase } from "./bases.js";
+import { type Bases, type Holding, NO_BODY, SMALL_BYTES_MAX } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
+import { Flushes } from "./flushes.js";
 import type { Places } from "./places.js";
+import { type Chunks, type Given, gathered, type Sources } from "./sources.js";
 import { asIntent, type Unit } from "./survey.js";
+
+/** Up to this size a file travels to the filler's thread whole. A larger one is written piece by piece. */
+const WHOLE_BYTES_MAX = 1024 * 1024;
 
 /** The new file or link of one path. */
 export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
@@ -27,42 +34,87 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   readonly ctimeNs?: bigint | undefined;
   /** It is the file that moves: by a second name, or in the place of its copy. */
   readonly isLinked?: true;
-  /** An older revision with the same bytes, which retention may remove at any time. */
-  readonly earlier?: RevisionId | undefined;
-  read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+  /** A packed revision with its bytes. */
+  readonly lender?: RevisionId | undefined;
+  read(): Chunks;
 }
 
-/** Where the bytes of a new file come from. */
-interface Given extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
-  readonly attributes: Copied["attributes"];
-  readonly earlier?: RevisionId | undefined;
-  /** A live file that has them, whose blocks the new one may share. */
-  readonly live?: FilePath;
-  read(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+/** A unit that gets a file or link. `holding` is that of its origin. */
+export interface Order {
+  readonly unit: Unit;
+  readonly holding: Holding | undefined;
+}
+
+export type LenderOf = (unit: Unit, given: Given) => Promise<RevisionId | undefined>;
+
+type Wanted = Attributes & Pick<Content, "xattrs" | "acl">;
+
+/** A file that is about to be staged. */
+interface Planned extends Order {
+  /** Below `.safefile/`. */
+  readonly name: string;
+  readonly given: Given;
+  readonly lender: RevisionId | undefined;
+  /** A rename changes the change time, but not for what is in a renamed directory. */
+  readonly keepsCtime: boolean;
+  /** Undefined for a file that is to get a second name. */
+  readonly wanted: Wanted | undefined;
 }
 
 /** Makes the staged files and links of a transaction, reads them back, and applies the rules for contents and links. */
 export class Staging {
+  private readonly filler: VolumeFiller | undefined;
+  private readonly wholeBytesMax: number;
+  readonly flushes: Flushes;
+
   constructor(
     private readonly dependencies: TreeDependencies,
     private readonly operation: Operation,
-    private readonly change: LargeChange,
-    private readonly bases: Bases,
+    private readonly sources: Sources,
     private readonly places: Places,
     private readonly nowNs: bigint,
-  ) {}
+  ) {
+    this.filler = VolumeFiller.of(dependencies.volume);
+    this.wholeBytesMax = Math.min(this.filler ? WHOLE_BYTES_MAX : SMALL_BYTES_MAX, dependencies.limits.uploadBytesMax);
+    this.flushes = new Flushes(dependencies.volume);
+  }
 
-  /** `holding` is that of the unit's origin. A large file stays open in `held` until it is packed. */
-  async stage(unit: Unit, holding: Holding | undefined, held: AsyncDisposableStack): Promise<StagedEntry> {
-    const { intent, base } = unit;
-    const name = this.dependencies.volume.control(await this.places.nameFor(intent.path, seenOf(base.stat)));
-    const given = await this.givenFor(unit, holding);
-    const target = intent.source?.from === "link" ? intent.source.target : given.attributes?.link;
-    if (target) return await this.link(unit, name, target, given);
-    const staged = (holding && (await this.moved(unit, name, holding))) ?? (await this.file(unit, name, given, held));
-    // Contents that were sent are checked before the lease.
-    if (intent.source?.from !== "sent") await this.checkRules(unit, staged.content, staged.read);
-    return staged;
+  /** The most bytes of a unit's content that `stage` keeps in memory. */
+  weightOf(unit: Unit): number {
+    const sizeBytes = sizeOf(unit) ?? Infinity;
+    return Math.min(sizeBytes, sizeBytes <= this.wholeBytesMax && !unit.moved ? sizeBytes : SMALL_BYTES_MAX);
+  }
+
+  /**
+   * Stages many entries, by unit. Most files take one trip to the filler's thread together. The others, and all of a
+   * network volume, take single calls, `parallel` files at once. A large file stays open in `held` until it is packed.
+   */
+  async stage(orders: readonly Order[], parallel: number, lenderOf: LenderOf, held: AsyncDisposableStack) {
+    const entries = new Map<Unit, StagedEntry>();
+    const units = orders.map(({ unit }) => unit);
+    const sent = await this.sources.sentFor(units.filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax));
+    const finish = async (file: Planned, made?: Made): Promise<void> => {
+      const entry = made ? this.entryOf(file, made) : await this.byCalls(file, held);
+      entries.set(file.unit, entry);
+      if (this.hasRules(file.unit)) await this.checkRules(file.unit, entry.content, entry.read);
+    };
+    const waiting: { file: Planned; step: StageStep }[] = [];
+    await eachOf(orders, parallel, async (order, at) => {
+      const { unit, holding } = order;
+      const name = await this.places.nameFor(unit.intent.path, seenOf(unit.base.stat));
+      const given = await this.sources.of(unit, holding, sent.get(unit));
+      const target = targetOf(unit, given);
+      if (target) return void entries.set(unit, await this.link(unit, name, target, given));
+      const file = await this.plan(order, name, given, await lenderOf(unit, given));
+      const step = this.filler && this.stepOf(file);
+      if (step) waiting[at] = { file, step };
+      else await finish(file);
+    });
+    const inBulk = waiting.filter(Boolean);
+    const made = (await this.filler?.stage(inBulk.map(({ step }) => step))) ?? [];
+    await eachOf(inBulk, parallel, ({ file }, at) => finish(file, made[at]));
+    await this.flushes.add(made.flatMap((each) => (each?.sha256 ? each.stat.sizeBytes : [])));
+    return entries;
   }
 
   /** Asks for the rights to the links that a unit replaces, removes or moves away. */
@@ -72,182 +124,110 @@ export class Staging {
   }
 
   /** The checks of `stage` that need no staged file. */
-  async validate(unit: Unit): Promise<void> {
+  async validate(unit: Unit, bases: Bases): Promise<void> {
     const { intent, origin } = unit;
     const { source } = intent;
     if (source?.from === "sent") return;
-    const isFree = origin?.stat?.type === "file" && !this.dependencies.contents?.rulesOf(asIntent(intent));
-    if (isFree) return;
+    if (origin?.stat?.type === "file" && !this.hasRules(unit)) return;
     if (source?.from === "copy") {
       await source.check();
       return await this.dependencies.contents?.checkExpected(asIntent(intent), this.operation);
     }
-    const given = await this.givenFor(unit, origin && (await this.bases.holding(origin)));
-    const target = source?.from === "link" ? source.target : given.attributes?.link;
+    const given = await this.sources.of(unit, origin && (await bases.holding(origin)));
+    const target = targetOf(unit, given);
     if (target) await this.checkLink(unit, target);
     else await this.checkRules(unit, given as Required<Given>, given.read);
   }
 
-  private async givenFor({ intent, base, origin }: Unit, holding: Holding | undefined): Promise<Given> {
-    const { volume } = this.dependencies;
-    const { source } = intent;
-    if (origin && holding) {
-      const { content, bytes } = holding;
-      const read = () => (bytes ? [bytes] : readLive(volume, origin.path, content.sizeBytes));
-      return { sha256: content.sha256, sizeBytes: content.sizeBytes, attributes: content, live: origin.path, read };
-    }
-    const stored = (content: Content, path: FilePath, revision: number): Given => {
-      const { sha256, sizeBytes } = content;
-      // As in the restore of a lost file. The head is at hand, with the place of its bytes.
-      const head = isHeadOf(base, { path, revision }, content) ? base.head : undefined;
-      const packed = "object" in content.body && content.body.packed && ownerOf(content.body.object)?.operation;
-      const operation = head?.record.operation ?? packed;
-      const read = () => this.readStored(content, { path, revision }, head?.body);
-      return {
-        sha256,
-        sizeBytes,
-        attributes: content,
-        earlier: operation ? { operation, path, revision } : undefined,
-        read,
-      };
+  private async plan(order: Order, name: string, found: Given, lender: RevisionId | undefined): Promise<Planned> {
+    const { unit, holding } = order;
+    const keepsCtime = (await this.places.of(parentOf(unit.intent.path))).staged !== undefined;
+    const isLinked = holding && unit.moved?.base.stat && !this.mustCopy(unit);
+    const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
+    const bytesMax = this.weightOf(unit);
+    const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
+    const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax)) : found;
+    return { unit, holding, name, given, lender, keepsCtime, wanted };
+  }
+
+  /**
+   * Whether another host would go on finding a moved file at its old path while it uses the new one. A file that moves
+   * with its directory is not found there, because that directory goes.
+   */
+  mustCopy({ intent }: Unit): boolean {
+    return this.dependencies.volume.keepsOldNames === true && intent.movedFrom?.depth === 0;
+  }
+
+  private async wantedFor(unit: Unit, { attributes }: Given): Promise<Wanted> {
+    const rights = await this.places.permissions.attributesOf(asIntent(unit.intent), attributes, unit.intent.mode);
+    return { ...rights, mtimeNs: this.mtimeOf(unit) };
+  }
+
+  /** Undefined for a file that is too large for one trip. */
+  private stepOf({ unit, name: path, given, lender, wanted }: Planned): StageStep | undefined {
+    const { live: of, bytes, sizeBytes = Infinity } = given;
+    // The pack needs no bytes that it can borrow.
+    const isRead = !bytes && (!lender || this.hasRules(unit));
+    if (!wanted)
+      return (
+        of && { is: "hard link", path, of, readBytes: isRead && sizeBytes <= SMALL_BYTES_MAX ? sizeBytes : undefined }
+      );
+    const { mode, specialBits, mtimeNs, owner, acl, xattrs } = wanted;
+    const attributes = {
+      mode,
+      mtimeNs,
+      owner,
+      ...(specialBits && { specialBits }),
+      ...(acl && hasEntries(acl) && { acl: new Uint8Array(acl) }),
+      ...(Object.keys(xattrs).length > 0 && { xattrs }),
     };
-    switch (source?.from) {
-      case "sent": {
-        const { sha256, sizeBytes } = source;
-        return {
-          sha256,
-          sizeBytes,
-          attributes: await this.replacedBy(base),
-          read: () => this.change.read?.(source) ?? [],
-        };
-      }
-      case "revision":
-        return stored(await source.find(), source.path, source.revision);
-      case "copy": {
-        const { content, revision = source.revision, attributes, read } = await source.open();
-        return content
-          ? stored(content, source.path, revision)
-          : { attributes: attributes ?? (await this.replacedBy(base)), read };
-      }
-      default:
-        return { attributes: undefined, read: () => [] };
-    }
+    if (bytes && bytes.length <= this.wholeBytesMax) return { is: "file", path, offset: 0, bytes: [bytes], attributes };
+    return of && sizeBytes <= this.weightOf(unit) ? { is: "copy", path, of, sizeBytes, attributes, isRead } : undefined;
   }
 
-  private async *readStored(content: Content, id: Omit<RevisionId, "operation">, body: PackedBody | undefined) {
-    const { archive, store } = this.dependencies;
-    let position = 0;
-    try {
-      if (body && body !== "lost" && !isBorrowed(body)) {
-        for await (const chunk of archive.packs.read(content, body)) {
-          position += chunk.length;
-          yield chunk;
-        }
-        return;
-      }
-    } catch {
-      // The pack may have been replaced. The store finds the rest, or the cause.
-    }
-    try {
-      yield* store.read(content, position);
-    } catch (error) {
-      throw error instanceof ContentCorruptError
-        ? new RevisionCorruptError({ ...id, where: error.where }, error)
-        : error;
-    }
-  }
-
-  /** The attributes that a write keeps. A link has none that would suit a file. */
-  private async replacedBy(base: TreeBase): Promise<Given["attributes"]> {
-    const { volume } = this.dependencies;
-    if (base.stat?.type !== "file") return undefined;
-    if (!isExternal(base)) return base.head?.change.content;
-    await using live = await volume.locate(base.path);
-    return {
-      mode: base.stat.mode,
-      owner: base.stat.owner,
-      xattrs: await volume.xattrs(live),
-      acl: await volume.acl(live),
-    };
-  }
-
-  private mtimeOf({ intent: { mtimeNs }, origin }: Unit): bigint {
-    return (mtimeNs === "keep" ? origin?.stat?.mtimeNs : mtimeNs) ?? this.nowNs;
-  }
-
-  private async checkLink({ intent }: Unit, target: Uint8Array): Promise<void> {
-    const { volume, contents } = this.dependencies;
-    await checkLink(volume, asIntent(intent), target, this.operation.linkRights);
-    await contents?.checkLink(asIntent(intent), target, this.operation);
-  }
-
-  private async checkRules(
-    { intent }: Unit,
-    { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
-    chunks: Given["read"],
-  ) {
-    const rules = this.dependencies.contents?.rulesOf(asIntent(intent));
-    if (intent.kind === "WRITE" && !intent.hasDigest) rules?.checkWithoutDigest();
-    const read = async function* () {
-      yield* chunks();
-    };
-    // Another program can still write into a file that moves.
-    const isStable = intent.source?.from !== "path" && !this.operation.validateOnly;
-    await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
-  }
-
-  private async link(unit: Unit, name: Name, target: Uint8Array, { attributes }: Given): Promise<StagedEntry> {
-    const { volume } = this.dependencies;
+  /** Checks a file as it has read back. */
+  private entryOf(file: Planned, { stat, sha256, bytes }: Made, chunks = file.given.read): StagedEntry {
+    const { unit, given, lender, wanted } = file;
     const { intent } = unit;
-    await this.checkLink(unit, target);
-    const inherited = async () => (await this.places.permissions.ofFile(asIntent(intent), undefined, LINK_MODE)).owner;
-    const owner = intent.owner ?? attributes?.owner ?? (await inherited());
-    const stat = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
-    if (isUnowned(owner, stat.owner)) this.places.unowned.add(intent.path);
-    assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
-    return { content: linkContent(target, stat.owner), inode: stat.inode, mtimeNs: stat.mtimeNs, read: () => [target] };
-  }
-
-  /** Stages a file that moves as a second name of it. Undefined where that cannot be. */
-  private async moved({ moved }: Unit, name: Name, { content, bytes }: Holding): Promise<StagedEntry | undefined> {
-    const { volume } = this.dependencies;
-    if (!moved?.base.stat) return undefined;
-    const { path, stat } = moved.base;
-    if (!(await linkMoved(volume, { path, inode: stat.inode }, name))) return undefined;
-    const read = () => (bytes ? [bytes] : readLive(volume, path, content.sizeBytes));
-    return { content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, read };
-  }
-
-  private async file(unit: Unit, name: Name, given: Given, held: AsyncDisposableStack): Promise<StagedEntry> {
-    const { volume } = this.dependencies;
-    const { intent } = unit;
-    const rights = await this.places.permissions.attributesOf(asIntent(intent), given.attributes, intent.mode);
-    const { mode, acl, xattrs } = rights;
-    const wanted = { ...rights, mtimeNs: this.mtimeOf(unit) };
-    await using own = new AsyncDisposableStack();
-    const handle = own.use(await volume.create(name, mode | 0o600));
-    const { bytes, sha256, inspected } = await this.fill(unit, handle, given, wanted);
-    const { stat } = inspected;
-    if (!sameBytes(inspected.sha256, sha256)) throw this.mismatch(unit);
+    const read = bytes ? () => [bytes] : chunks;
+    if (!wanted) {
+      const { path, stat: seen } = (unit.moved as NonNullable<Unit["moved"]>).base;
+      if (stat.inode !== seen?.inode) throw new ChangedMeanwhileError({ path });
+      const { content } = file.holding as Holding;
+      return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, lender, read };
+    }
+    const { mode, acl, xattrs } = wanted;
+    const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
+    if (!sha256 || !sameBytes(sha256, expected)) throw this.mismatch(unit);
     assert.equal(stat.mode, mode, "the staged file has another mode than asked for");
     if (isUnowned(wanted.owner, stat.owner)) this.places.unowned.add(intent.path);
+    const { sizeBytes, inode, mtimeNs, owner } = stat;
+    const content: Content = {
+      ...{ sha256: expected, sizeBytes, mode, ...specialBitsIn(stat), owner, acl, xattrs, body: NO_BODY },
+      ...unsteadyIn(given.attributes, expected),
+      ...(intent.hardLink && this.dependencies.archive.allows("exactTrees") && { hardLink: inode }),
+    };
+    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, lender, read };
+  }
+
+  /** Does the work of the filler's thread by single calls. */
+  private async byCalls(file: Planned, held: AsyncDisposableStack): Promise<StagedEntry> {
+    const { volume } = this.dependencies;
+    const { unit, given } = file;
+    const name = volume.control(file.name);
+    const { path, stat } = unit.moved?.base ?? {};
+    if (!file.wanted && path && stat && (await linkMoved(volume, { path, inode: stat.inode }, name)))
+      return this.entryOf(file, { stat });
+    const wanted = file.wanted ?? (await this.wantedFor(unit, given));
+    await using own = new AsyncDisposableStack();
+    const handle = own.use(await volume.create(name, wanted.mode | 0o600));
+    const { bytes, sha256, inspected } = await this.fill(unit, handle, given, wanted);
+    const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
+    const entry = this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
     // On a local volume one flush of the file system follows. It must find little to write, or other flushes would wait.
     if (!bytes || volume.kind === "network") await handle.sync();
     if (!bytes) held.use(own.move());
-    const { sizeBytes, inode, mtimeNs } = stat;
-    const content = { sha256, sizeBytes, mode, ...specialBitsIn(stat), owner: stat.owner, acl, xattrs, body: NO_BODY };
-    const isLinked = intent.hardLink && this.dependencies.archive.allows("exactTrees");
-    const marks = { ...unsteadyIn(given.attributes, sha256), ...(isLinked && { hardLink: inode }) };
-    // A rename changes that time, but not for what is in a renamed directory.
-    const ctimeNs = (await this.places.of(parentOf(intent.path))).staged === undefined ? undefined : stat.ctimeNs;
-    return {
-      content: { ...content, ...marks },
-      inode,
-      mtimeNs,
-      ctimeNs,
-      earlier: given.earlier,
-      read: () => (bytes ? [bytes] : readHandle(handle, 0, sizeBytes)),
-    };
+    return entry;
   }
 
   /** `bytes` is the whole of a small content. `sha256` is the digest that the file must have. */
@@ -282,9 +262,62 @@ export class Staging {
     return { sha256, inspected: await handle.inspect(sizeBytes) };
   }
 
+  private mtimeOf({ intent: { mtimeNs }, origin }: Unit): bigint {
+    return (mtimeNs === "keep" ? origin?.stat?.mtimeNs : mtimeNs) ?? this.nowNs;
+  }
+
+  /** Contents that were sent are checked before the lease. */
+  private hasRules({ intent }: Unit): boolean {
+    const { contents } = this.dependencies;
+    return contents?.rulesOf(asIntent(intent)) !== undefined && intent.source?.from !== "sent";
+  }
+
+  private async checkLink({ intent }: Unit, target: Uint8Array): Promise<void> {
+    const { volume, contents } = this.dependencies;
+    await checkLink(volume, asIntent(intent), target, this.operation.linkRights);
+    await contents?.checkLink(asIntent(intent), target, this.operation);
+  }
+
+  private async checkRules(
+    { intent }: Unit,
+    { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
+    chunks: Given["read"],
+  ) {
+    const rules = this.dependencies.contents?.rulesOf(asIntent(intent));
+    if (intent.kind === "WRITE" && !intent.hasDigest) rules?.checkWithoutDigest();
+    const read = async function* () {
+      yield* chunks();
+    };
+    // Another program can still write into a file that moves.
+    const isStable = intent.source?.from !== "path" && !this.operation.validateOnly;
+    await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
+  }
+
+  private async link(unit: Unit, staged: string, target: Uint8Array, { attributes }: Given): Promise<StagedEntry> {
+    const { volume } = this.dependencies;
+    const { intent } = unit;
+    const name = volume.control(staged);
+    await this.checkLink(unit, target);
+    const inherited = async () => (await this.places.permissions.ofFile(asIntent(intent), undefined, LINK_MODE)).owner;
+    const owner = intent.owner ?? attributes?.owner ?? (await inherited());
+    const stat = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
+    if (isUnowned(owner, stat.owner)) this.places.unowned.add(intent.path);
+    assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
+    return { content: linkContent(target, stat.owner), inode: stat.inode, mtimeNs: stat.mtimeNs, read: () => [target] };
+  }
+
   private mismatch({ intent: { path, source }, origin }: Unit): Error {
     if (source?.from === "sent") return new ChecksumMismatchError({ field: "write.sha256", path });
     if (origin) return new ChangedMeanwhileError({ path: origin.path });
     return new assert.AssertionError({ message: "the staged file reads back other bytes than were written" });
   }
+}
+
+const targetOf = ({ intent: { source } }: Unit, { attributes }: Given): Uint8Array | undefined =>
+  source?.from === "link" ? source.target : attributes?.link;
+
+/** Undefined where only the read tells. */
+function sizeOf({ intent: { source }, origin }: Unit): number | undefined {
+  if (!source || source.from === "link") return 0;
+  return "sizeBytes" in source ? source.sizeBytes : origin?.stat?.sizeBytes;
 }

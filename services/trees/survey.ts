@@ -5,6 +5,7 @@ import {
   PathNotPlainError,
 } from "../errors/index.js";
 import { type DirectoryRights, sameDirectoryRights } from "../model/acl.js";
+import { eachOf } from "../model/each.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
@@ -13,7 +14,7 @@ import { peekAnew } from "../read/query/tree.js";
 import type { Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
-import type { Bases, TreeBase } from "./bases.js";
+import type { Bases, Coming, TreeBase } from "./bases.js";
 import { type Intents, makesEntry } from "./intents.js";
 import type { Place, Places } from "./places.js";
 
@@ -51,6 +52,23 @@ export class Survey {
     checkCondition(check, foundOf(await this.bases.of(check.path, false, check.precondition.etag)));
   }
 
+  /** Finds out in bulk what `unitOf` will ask about these intents. */
+  async lookAhead(intents: readonly TreeIntent[], parallel: number): Promise<void> {
+    const parents = new Set(intents.filter(makesEntry).map(({ path }) => parentOf(path)));
+    const staged = new Set<string>();
+    await eachOf(parents, parallel, async (parent) => {
+      if ((await this.places.of(parent)).staged !== undefined) staged.add(parent);
+    });
+    const coming = intents.flatMap((intent): Coming[] => {
+      const { path, source, movedFrom } = intent;
+      if (!makesEntry(intent)) return intent.isMovedAway ? [] : [{ path, direction: "out" }];
+      const own: Coming = { path, direction: "in", isMissing: staged.has(parentOf(path)) };
+      if (movedFrom) return [own, { path: movedFrom.path, direction: "out" }];
+      return source?.from === "held" ? [own, { path: source.path }] : [own];
+    });
+    await this.bases.lookAhead(coming, parallel);
+  }
+
   /** Undefined where nothing is to be done for this intent. */
   async unitOf(intent: TreeIntent): Promise<Unit | undefined> {
     if (intent.isMovedAway) return undefined;
@@ -64,7 +82,7 @@ export class Survey {
     const moved = leaving?.isMovedAway ? await this.removal(leaving) : undefined;
     if (!source) return await this.directory(intent, base, moved);
     const directoryBefore = base.stat && (await this.replaced(intent, base));
-    if (!isMissing) await this.volume.dryRun(path, "in");
+    if (!isMissing) await this.bases.dryRun(path, "in");
     const origin = source.from === "held" ? await this.held(source) : source.from === "base" ? base : moved?.base;
     if (origin && !hasContent(origin.stat?.type))
       throw new PathNotPlainError({ path: origin.path, what: `${origin.stat?.type}` });
@@ -78,7 +96,7 @@ export class Survey {
     if (stat.type !== "other") throw new ChangedMeanwhileError({ path });
     // It would have to leave before its new directory is there.
     if (target && this.intents.isInTheWay(path)) throw new PathNotPlainError({ path, what: stat.type });
-    await this.volume.dryRun(path, "out");
+    await this.bases.dryRun(path, "out");
     return stat;
   }
 
@@ -99,7 +117,7 @@ export class Survey {
     if (isOther) throw new ChangedMeanwhileError({ path });
     if (type === "other" || (type && intent.kind === "REMOVE_DIRECTORY" && type !== "directory"))
       throw new PathNotPlainError({ path, what: type });
-    await this.volume.dryRun(path, "out");
+    await this.bases.dryRun(path, "out");
     return { intent, base, directoryBefore: type === "directory" ? await this.emptied(intent, base) : undefined };
   }
 
@@ -108,7 +126,7 @@ export class Survey {
     const type = base.stat?.type ?? "other";
     if (!intent.replacesType || type === "other") checkType(asIntent(intent), { type });
     if (type !== "directory") return undefined;
-    await this.volume.dryRun(intent.path, "out");
+    await this.bases.dryRun(intent.path, "out");
     return await this.emptied(intent, base);
   }
 
@@ -133,7 +151,7 @@ export class Survey {
     if (type === "other") throw new PathNotPlainError({ path, what: type });
     const place = await this.places.of(path);
     if ((type === "directory") !== (place.staged === undefined)) throw new ChangedMeanwhileError({ path });
-    if (hasContent(type)) await this.volume.dryRun(path, "out");
+    if (hasContent(type)) await this.bases.dryRun(path, "out");
     const unit = { intent, base, directoryBefore: undefined, place, moved, origin: undefined };
     if (type !== "directory") return unit;
     const before = await this.directoryAt(base);

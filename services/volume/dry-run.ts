@@ -1,9 +1,9 @@
-import { baseNameOf, type FilePath } from "../model/path.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
 import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
-import { codeOf, type Direction, NotPlainError } from "./volume.js";
+import { codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
@@ -41,6 +41,26 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   const live = boundaries === "projects" && projectHolder(planned, found);
   if (live && crossesProjects(direction, await projectOf(`/proc/self/fd/${control}/.`), await projectOf(live)))
     throw refused("EXDEV", "another quota project");
+}
+
+/** All of an entry that `dryRun` looks at, but for its project. In one directory, kindred entries get the same verdict. */
+export const kindredOf = (direction: Direction, found: ExtendedStat | undefined): string =>
+  found ? `${direction} ${found.mount} ${found.isFrozen} ${found.uid}` : direction;
+
+/** Has `judge` run for the first of kindred entries. The others cost a network volume one look instead of six calls or more. */
+export async function onceForKindred(
+  verdicts: Verdicts,
+  root: number,
+  path: FilePath,
+  direction: Direction,
+  judge: () => Promise<void>,
+): Promise<void> {
+  const key = `${kindredOf(direction, await statusOf(root, path))} ${parentOf(path)}`;
+  const known = verdicts.get(key);
+  // A refusal has to name its own path, and may have come from a stale name.
+  if (known) return await known.catch(judge);
+  verdicts.set(key, judge());
+  await verdicts.get(key);
 }
 
 /** Whether `dryRun` would throw nothing on a local volume, found out on this thread. */

@@ -234,7 +234,7 @@ export function statxSync(directory: number, name: string, found: Uint8Array): "
 }
 
 /** Reads the fields of struct statx. */
-const toStatus = (found: Buffer): ExtendedStat => ({
+export const toStatus = (found: Buffer): ExtendedStat => ({
   device: `${found.readUInt32LE(136)}:${found.readUInt32LE(140)}`,
   mount: found.readBigUInt64LE(144),
   isFrozen: (found.readUInt32LE(8) & FROZEN) !== 0,

@@ -8,7 +8,7 @@ import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { naming } from "./denied.js";
 import { DirectHandle } from "./direct.js";
-import { dryRun } from "./dry-run.js";
+import { dryRun, onceForKindred } from "./dry-run.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
@@ -43,6 +43,7 @@ import {
   type Stat,
   type Surveyed,
   unless,
+  type Verdicts,
   type Volume,
   XATTR_BYTES_MAX,
   type Xattrs,
@@ -171,7 +172,9 @@ export class PosixVolume implements Volume {
     return this.directories.locateWithParents(path, isGuarded);
   }
 
-  async dryRun(path: FilePath, direction: Direction, isGuarded?: boolean): Promise<void> {
+  async dryRun(path: FilePath, direction: Direction, isGuarded?: boolean, verdicts?: Verdicts): Promise<void> {
+    if (verdicts && this.caches)
+      return await onceForKindred(verdicts, this.root, path, direction, () => this.dryRun(path, direction, isGuarded));
     if (await this.calls.isChangeable(this.root, path, this.controlDirectory, direction)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.

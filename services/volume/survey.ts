@@ -13,6 +13,7 @@ export type PackedSurvey = readonly [stats: Uint8Array, lists: readonly (string 
 
 /** Type, mode, links, owner, group, both times, inode and size. */
 const NEEDED = 0x3df;
+export const isComplete = (view: DataView, at: number): boolean => (view.getUint32(at, true) & NEEDED) === NEEDED;
 const scratch = new Uint8Array(STATX_BYTES);
 
 /** `Volume.survey`, on this thread. */
@@ -56,7 +57,7 @@ export function unpackSurvey([stats, lists]: PackedSurvey): (Surveyed | undefine
   return Array.from({ length: stats.length / STATX_BYTES }, (_, index) => {
     const at = index * STATX_BYTES;
     const names = index < lists.length ? namesIn(lists[index]) : [];
-    if (!names || (view.getUint32(at, true) & NEEDED) !== NEEDED) return undefined;
+    if (!names || !isComplete(view, at)) return undefined;
     return { stat: statAt(view, at), names };
   });
 }

@@ -26,6 +26,9 @@ export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...
 /** Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it. */
 export type Direction = "in" | "out";
 
+/** What `Volume.dryRun` has found out. Only it knows the keys. */
+export type Verdicts = Map<string, Promise<void>>;
+
 export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
@@ -206,8 +209,9 @@ export interface Volume {
   /**
    * Throws the error that would keep a name at `path` from being made, replaced or removed until a person changes
    * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and makes no name.
+   * Calls with the same `verdicts` may share their questions about a directory.
    */
-  dryRun(path: FilePath, direction: Direction, isGuarded?: boolean): Promise<void>;
+  dryRun(path: FilePath, direction: Direction, isGuarded?: boolean, verdicts?: Verdicts): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
   removeEmpty(directories: readonly FilePath[]): Promise<void>;
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */

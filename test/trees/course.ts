@@ -51,10 +51,10 @@ const AFTER: State = { ...WRITTEN, "www/to/a": "moved", "www/link": "-> hot" };
 
 export function writing(files: State): Pick<LargeChange, "intents" | "read"> {
   const seeds = Object.values(files);
-  const intents = Object.entries(files).map(([path, seed], offset): TreeIntent => {
+  const intents = Object.entries(files).map(([path, seed], at): TreeIntent => {
     const source = {
       from: "sent" as const,
-      offset,
+      offset: at * FILE_BYTES,
       sizeBytes: FILE_BYTES,
       sha256: hash("sha256", contentOf(seed), "buffer"),
     };
@@ -62,8 +62,8 @@ export function writing(files: State): Pick<LargeChange, "intents" | "read"> {
   });
   return {
     intents,
-    async *read({ offset }) {
-      yield contentOf(seeds[offset] ?? "");
+    async *read({ offset, sizeBytes }) {
+      for (const seed of seeds.slice(offset / FILE_BYTES, (offset + sizeBytes) / FILE_BYTES)) yield contentOf(seed);
     },
   };
 }

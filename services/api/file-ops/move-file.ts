@@ -4,7 +4,6 @@ import type { Intent, Lease, Precondition } from "../../model/operation-request.
 import { type FilePath, isBelow } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import { changeOfTree } from "../../trees/expansion.js";
-import { inlineBytesOf } from "../../write/pipeline/backup.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath, checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
@@ -13,8 +12,8 @@ import type { Handler } from "../grpc/services.js";
 
 type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes" | "large">;
 
-/** Each costs a copy and a flush, and then the work of compaction. */
-const OBJECTS_MAX = 64;
+/** Above this a large transaction is faster, although it begins with swaps of the manifest and flushes of the volume. */
+const ORDINARY_ENTRIES_MAX = 64;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
 export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> => {
@@ -93,20 +92,11 @@ async function treeToMove(
   const { files } = mutations;
   const found = await files.peek(source);
   if (found && found.type !== "directory") return undefined;
-  const entries = found ? await trees.all(source) : [];
-  if (entries !== "large" && objectsFor(entries, mutations.limits) > OBJECTS_MAX && (await large.isReady()))
-    return "large";
+  // A large transaction would upgrade an older format, which a small move must not do.
+  const entries = found ? await trees.all(source, (await large.isReady()) ? ORDINARY_ENTRIES_MAX : undefined) : [];
   if (entries === "large" || entries.length > 0) return entries;
   // The source is gone. An earlier call with this request id may have moved it to the directory at the target. A change
   // of the source alone lets the pipeline find that out (I5).
   const isMoved = (await files.peek(target))?.type === "directory";
   return isMoved ? [{ path: source, type: "directory", mode: 0, sizeBytes: 0 }] : undefined;
-}
-
-/** How many files of a move neither fit into its record nor are large enough to borrow. A large transaction lends them all. */
-function objectsFor(entries: readonly TreeEntry[], limits: MoveDependencies["mutations"]["limits"]): number {
-  const inlineBytes = inlineBytesOf(limits, 2 * entries.length);
-  return entries.filter(
-    ({ type, sizeBytes }) => type === "file" && sizeBytes > inlineBytes && sizeBytes <= limits.inlineBytesMax,
-  ).length;
 }

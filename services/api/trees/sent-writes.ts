@@ -30,7 +30,7 @@ class SentWrite implements TreeIntent {
       from: "sent",
       offset: slab.readDoubleLE(at + AT.offset),
       sizeBytes: slab.readDoubleLE(at + AT.sizeBytes),
-      sha256: Buffer.from(slab.subarray(at + AT.sha256, at + AT.end)),
+      sha256: slab.subarray(at + AT.sha256, at + AT.end),
     };
   }
 

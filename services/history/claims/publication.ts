@@ -4,6 +4,7 @@ import type { OperationId } from "../../model/operation.js";
 import { baseNameOf, type FilePath, pathHash } from "../../model/path.js";
 import { type DoubtError, keepFound, SetAsideError } from "../../storage/protocol/found.js";
 import { deletedName, removeTree } from "../../storage/protocol/names.js";
+import { VolumeFiller } from "../../volume/fill/filler.js";
 import {
   codeOf,
   ignoreNotPlain,
@@ -25,6 +26,7 @@ import {
   type Seen,
   type Steps,
   seenOf,
+  wasOf,
   workplaceOf,
 } from "./workplace.js";
 
@@ -109,6 +111,8 @@ export class Publication {
     phase: Each,
     parallel: number,
     take: (step: Steps[Each]) => Promise<void>,
+    /** Takes what it can in bulk, and returns the other steps. */
+    rest = async (steps: Steps[Each][]) => steps,
   ) {
     for (let page = 0; page < this.pages[phase]; page++) {
       const steps = await readPage(this.volume, this.operation, phase, page);
@@ -116,9 +120,11 @@ export class Publication {
       const { first = [], last = [] } = Object.groupBy(steps, ([, , seen]) =>
         seen === "directory" && phase !== "put" ? "last" : "first",
       );
-      await eachOf(first, parallel, (step) => take(step).catch((error: unknown) => this.note(step[0], error)));
+      await eachOf(await rest(first), parallel, (step) =>
+        take(step).catch((error: unknown) => this.note(step[0], error)),
+      );
       if (this.failures.size === 0)
-        await eachOf(last, 1, (step) => take(step).catch((error) => this.note(step[0], error)));
+        await eachOf(await rest(last), 1, (step) => take(step).catch((error) => this.note(step[0], error)));
       this.onSteps(steps.length);
     }
     const [first, ...others] = this.failures.keys();
@@ -131,11 +137,21 @@ export class Publication {
 
   private async removeAll(phase: "clear" | "gone"): Promise<void> {
     const left = new Set(await this.volume.list(this.volume.control(`${this.home}/${phase}`)));
-    await this.eachStep(phase, PARALLEL, async (step) => {
+    const rest = async (steps: Rename[]): Promise<Rename[]> => {
+      const usual = steps.filter(([, name, seen, arrival]) => seen !== "" && !arrival && !left.has(String(name)));
+      const removed = await VolumeFiller.of(this.volume)?.remove(
+        usual.map(([path, name, seen]) => ({ path, through: `${this.home}/${phase}/${name}`, was: wasOf(seen) })),
+      );
+      for (const [at, [, name]] of usual.entries()) if (removed?.[at] === "taken") left.add(String(name));
+      const gone = new Set(usual.filter((_, at) => removed?.[at] === "gone"));
+      return steps.filter((step) => !gone.has(step));
+    };
+    const take = async (step: Rename): Promise<void> => {
       // A power cut can leave a file at both ends of its rename, and to repeat that would leave both.
       if (left.has(String(step[1]))) await this.dispose(phase, step);
       await this.remove(phase, step);
-    });
+    };
+    await this.eachStep(phase, PARALLEL, take, rest);
   }
 
   /** Removes the directory of a phase. What is still in it comes from a publisher that was killed, or is slow. */

@@ -5,6 +5,7 @@ import { checkedText, withChecksum } from "../../model/checksummed.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
+import type { Removal } from "../../volume/fill/job.js";
 import { readWhole } from "../../volume/stale-names.js";
 import type { Stat, Volume } from "../../volume/volume.js";
 import type { Pages } from "../manifest/tree-claim.js";
@@ -33,6 +34,13 @@ export function seenOf(stat: Stat | undefined, isLinked = false): Seen {
 
 export const isAsSeen = (stat: Stat, seen: Seen): boolean =>
   `${seen} `.startsWith(`${seenOf(stat)} `) || seen.split(" ")[2] === String(stat.inode);
+
+/** What `isAsSeen` compares an entry with. */
+export function wasOf(seen: Seen): Removal["was"] {
+  if (seen === "directory") return seen;
+  const [size, time = "", inode] = seen.split(" ");
+  return { sizeBytes: Number(size), mtimeNs: BigInt(time), ...(inode && { inode: BigInt(inode) }) };
+}
 
 /**
  * Where an entry goes that moves and has no second name, and what it replaces there: its copy, or nothing for a special

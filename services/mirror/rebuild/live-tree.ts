@@ -11,7 +11,8 @@ import { allOf, batchesOf } from "../../model/each.js";
 import { storedHardLinkId } from "../../model/hard-link.js";
 import type { FilePath } from "../../model/path.js";
 import type { Filler } from "../../volume/fill/filler.js";
-import type { FileAttributes, FillStep } from "../../volume/fill/job.js";
+import type { FillStep } from "../../volume/fill/job.js";
+import type { Attributes } from "../../volume/volume.js";
 import { Directories } from "./directories.js";
 import type { Plan } from "./plan.js";
 import type { Progress, RebuildReport } from "./report.js";
@@ -313,7 +314,7 @@ function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   return trips;
 }
 
-function attributesOf({ content, mtimeNs }: PackedFile): FileAttributes {
+function attributesOf({ content, mtimeNs }: PackedFile): Attributes {
   const { mode, owner, xattrs, acl } = content;
   return {
     mode,

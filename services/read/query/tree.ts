@@ -59,7 +59,7 @@ export class Trees {
   ) {}
 
   /** Returns `directory` and everything below it, without what is removed meanwhile. Throws as `entriesIn`. */
-  async all(directory: FilePath): Promise<TreeEntry[] | "large"> {
+  async all(directory: FilePath, entriesMax = this.entriesMax): Promise<TreeEntry[] | "large"> {
     const { volume } = this;
     const all: TreeEntry[] = [];
     let listed = 1;
@@ -69,7 +69,7 @@ export class Trees {
       return entries;
     };
     for await (const [{ path }, isLeft] of walk<WalkedEntry>({ path: directory, type: "directory" }, list)) {
-      if (listed > this.entriesMax) return "large";
+      if (listed > entriesMax) return "large";
       const stat = !isLeft && (await unless(["ENOENT"], volume.peek(path)).catch(asInvalid(path)));
       if (!stat) continue;
       if (stat.type === "other") return "large";

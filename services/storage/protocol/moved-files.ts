@@ -77,11 +77,11 @@ export function warnOfCopies(volume: Volume, files: readonly Identified[], warni
   });
 }
 
+export const copiedForOldName = (path: string): string =>
+  `${path} is a copy of the file that was moved, because other hosts of this file system would still find that file at its old path. A program that has the file open must open it anew`;
+
 /** Names the moved files of `record` on a volume that keeps old names, where they are copied. */
 export function warnOfAllCopies({ changes }: OperationRecord, warnings: Warnings): void {
   for (const { path, movedFrom, content } of changes)
-    if (movedFrom && content && !content.link)
-      warnings.add(
-        `${path} is a copy of the file that was moved, because other hosts of this file system would still find that file at its old path. A program that has the file open must open it anew`,
-      );
+    if (movedFrom && content && !content.link) warnings.add(copiedForOldName(path));
 }

@@ -1,42 +1,59 @@
 import { constants } from "node:fs";
 import { availableParallelism } from "node:os";
-import { Tinypool } from "tinypool";
+import { Threads } from "../../model/threads.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";
 import { pool } from "../pool.js";
-import type { Filled, FillJob, FillStep } from "./job.js";
+import { pulse } from "../pulse.js";
+import { isSpending } from "../spending.js";
+import { unpackStat } from "../stat.js";
+import { type ThreadVolume, threadVolumes } from "../thread.js";
+import type { Stat, Volume } from "../volume.js";
+import type {
+  Filled,
+  FillJob,
+  FillStep,
+  LookStep,
+  PackedLook,
+  PackedMade,
+  Removal,
+  Removed,
+  StageStep,
+} from "./job.js";
 
 /** More threads wait for each other in a local file system. On a network volume they wait for the server. */
 const THREADS_MAX = { local: 4, network: 16 };
+/** Jobs that a thread of a replica has at once, so that it does not wait for the event loop between two of them. */
+const JOBS_AHEAD_MAX = 8;
+
+const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
+  new Threads({
+    filename: new URL("./worker.js", import.meta.url).href,
+    maxThreads,
+    concurrentTasksPerWorker,
+    // Node has not opened the descriptors that it closes.
+    trackUnmanagedFds: false,
+    resourceLimits: { maxYoungGenerationSizeMb: 8 },
+  });
+
+function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
+  const steps: readonly FillStep[] = job.to === "fill" || job.to === "stage" ? job.steps : [];
+  const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
+  return pulse.watch(threads.run(job, [...new Set(buffers)] as ArrayBuffer[]));
+}
 
 /**
  * Writes many entries straight to their live paths, on threads of its own. It makes nothing durable and publishes
  * nothing atomically, so it is only for a directory that no replica serves.
  */
 export class Filler implements AsyncDisposable {
-  private readonly workers: Tinypool;
-  /** Set when a thread could not start. The pool would keep its jobs waiting. */
-  private failure: Error | undefined;
+  private readonly workers: Threads;
 
   private constructor(
     private readonly root: number,
     readonly threads: number,
   ) {
-    this.workers = new Tinypool({
-      filename: new URL("./worker.js", import.meta.url).href,
-      // One starts while the caller prepares its first job.
-      minThreads: 1,
-      maxThreads: threads,
-      idleTimeout: 30_000,
-      execArgv: [],
-      // A thread that waits in Atomics.wait collects no garbage.
-      useAtomics: false,
-      // Node has not opened the descriptors that it closes.
-      trackUnmanagedFds: false,
-    }).on("error", (error: Error) => {
-      this.failure ??= error;
-      this.workers.destroy().catch(() => undefined);
-    });
+    this.workers = threadsOf(threads);
   }
 
   static async open(directory: string, kind: VolumeKind): Promise<Filler> {
@@ -46,17 +63,81 @@ export class Filler implements AsyncDisposable {
 
   /** Takes the steps in order. The buffers of their `bytes` move to the thread. Throws what fails the whole volume. */
   async run(steps: readonly FillStep[]): Promise<Filled> {
-    if (this.failure) throw this.failure;
-    const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
-    const job: FillJob = { root: this.root, steps };
-    const filled: Filled = await this.workers.run(job, { transferList: [...new Set(buffers)] as never });
+    const filled = await send<Filled>(this.workers, { to: "fill", root: this.root, steps });
     if (!filled.failure) return filled;
     const { code, path } = filled.failure;
     throw Object.assign(new Error(`the file system answers ${code} for ${JSON.stringify(path)}`), { code });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.workers.destroy();
+    await this.workers.end();
     await pool.close(this.root);
+  }
+}
+
+/** A staged file as it read back. A hard link has no digest. */
+export interface Made {
+  readonly stat: Stat;
+  readonly sha256?: Uint8Array | undefined;
+  readonly bytes?: Uint8Array | undefined;
+}
+
+export interface Look {
+  /** Undefined when nothing is there. */
+  readonly stat: Stat | undefined;
+  /** Whether `Volume.dryRun` has found nothing. */
+  readonly isChangeable: boolean;
+  readonly sha256: Uint8Array | undefined;
+}
+
+/** The event loop needs a core, too, and cannot keep more threads busy. */
+const shared = threadsOf(availableParallelism() > 2 ? 2 : 1, JOBS_AHEAD_MAX);
+
+const digestOf = (text: string | undefined): Buffer | undefined =>
+  text === undefined ? undefined : Buffer.from(text, "latin1");
+
+/**
+ * The same threads and calls for a volume that is served: a large transaction looks at, stages and removes many entries in
+ * one trip. Other writers do not wait for them. A step that meets anything unusual leaves nothing behind, and has no
+ * answer. The caller then makes the single calls of `Volume`, which know each error, read-only directories and the reserve.
+ */
+export class VolumeFiller {
+  private constructor(private readonly volume: Pick<ThreadVolume, "root" | "control">) {}
+
+  /** Undefined for a network volume, where the single calls wait side by side, and for a simulated or wrapped one. */
+  static of(volume: Volume): VolumeFiller | undefined {
+    const local = isSpending() ? undefined : threadVolumes.get(volume);
+    return local && new VolumeFiller({ root: local.root, control: local.control });
+  }
+
+  async look(steps: readonly LookStep[]): Promise<(Look | undefined)[]> {
+    return (await this.run<PackedLook>({ to: "look", ...this.volume, steps })).map(
+      (each) => each && { stat: each[0] && unpackStat(each[0]), isChangeable: each[1], sha256: digestOf(each[2]) },
+    );
+  }
+
+  /** Makes nothing durable. The caller keeps the steps' `bytes`. */
+  async stage(given: readonly StageStep[]): Promise<(Made | undefined)[]> {
+    const parts = given.flatMap((step) => (step.is === "file" ? step.bytes : []));
+    const arena = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
+    let end = 0;
+    const copyOf = (part: Uint8Array): Uint8Array => {
+      arena.set(part, end);
+      end += part.length;
+      return arena.subarray(end - part.length, end);
+    };
+    const steps = given.map((step) => (step.is === "file" ? { ...step, bytes: step.bytes.map(copyOf) } : step));
+    return (await this.run<PackedMade>({ to: "stage", ...this.volume, steps })).map(
+      (each) => each && { stat: unpackStat(each[0]), sha256: digestOf(each[1]), bytes: each[2] },
+    );
+  }
+
+  remove(steps: readonly Removal[]): Promise<(Removed | undefined)[]> {
+    return this.run({ to: "remove", ...this.volume, steps });
+  }
+
+  /** A thread cannot start while the process has no descriptor or no memory left. The single calls may still work. */
+  private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
+    return job.steps.length === 0 ? [] : await send<(Answer | undefined)[]>(shared, job).catch(() => []);
   }
 }

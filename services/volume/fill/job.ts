@@ -1,9 +1,9 @@
 /** What travels to the threads of a `Filler`, and back. */
 
 import type { DirectoryRights } from "../../model/acl.js";
-import type { Attributes, FileOwner } from "../volume.js";
-
-export type FileAttributes = Attributes & { readonly owner: FileOwner };
+import type { FilePath } from "../../model/path.js";
+import type { PackedStat } from "../stat.js";
+import type { Attributes, Direction, FileOwner } from "../volume.js";
 
 export type FillStep = { readonly path: string } & (
   | /** Makes a directory that only this user can enter, and that hands nothing on. One that is there becomes so again. */
@@ -15,23 +15,32 @@ export type FillStep = { readonly path: string } & (
       readonly mtimeNs: bigint | undefined;
     }
   | { readonly is: "link"; readonly target: Uint8Array; readonly owner: FileOwner; readonly mtimeNs: bigint }
-  /** One more name of the file at the path `of`. */
-  | { readonly is: "hard link"; readonly of: string }
-  /** The part at offset 0 replaces a file or link that is there. The last part has the attributes. */
+  /** One more name of the file at the path `of`. Its first `readBytes` come back. */
+  | { readonly is: "hard link"; readonly of: FilePath; readonly readBytes?: number | undefined }
+  /** In a rebuild, the part at offset 0 replaces a file or link that is there. The last part has the attributes. */
   | {
       readonly is: "file";
       readonly offset: number;
       readonly bytes: readonly Uint8Array[];
-      readonly attributes?: FileAttributes | undefined;
+      readonly attributes?: Attributes | undefined;
+    }
+  /** Only for staging: a file with the first `sizeBytes` of the live file `of`. With `isRead` they come back. */
+  | {
+      readonly is: "copy";
+      readonly of: FilePath;
+      readonly sizeBytes: number;
+      readonly attributes: Attributes;
+      readonly isRead: boolean;
     }
   /** Removes a file that cannot be finished. */
   | { readonly is: "nothing" }
 );
 
-export interface FillJob {
-  readonly root: number;
-  readonly steps: readonly FillStep[];
-}
+/** The steps that stage a whole file. Their paths lie below `.safefile/`. */
+export type StageStep = FillStep & { readonly is: "file" | "copy" | "hard link" };
+
+/** A staged file as it read back. A hard link has no digest. */
+export type PackedMade = readonly [stat: PackedStat, sha256: string | undefined, bytes: Uint8Array | undefined];
 
 export interface FillProblem {
   readonly path: string;
@@ -47,3 +56,29 @@ export interface Filled {
   /** Set when the job ended at a failure of the whole volume. An error would lose its code between threads. */
   failure?: { readonly code: string; readonly path: string };
 }
+
+/**
+ * With `direction` the look includes `Volume.dryRun`. A file of `sizeBytes` is read for its digest, unless it has the
+ * change time `ctimeNs`, extended attributes or an ACL.
+ */
+export type LookStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
+export type PackedLook = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
+
+/** Renames a live entry to the name `through` below `.safefile/`, and removes it there. */
+export interface Removal {
+  readonly path: FilePath;
+  readonly through: string;
+  /** Anything else stays. A directory must be empty; a file needs this inode, or this size and time. */
+  readonly was: "directory" | { readonly sizeBytes: number; readonly mtimeNs: bigint; readonly inode?: bigint };
+}
+
+/** "taken": the entry still has its name below `.safefile/`. */
+export type Removed = "gone" | "taken";
+
+export type FillJob =
+  | { readonly to: "fill"; readonly root: number; readonly steps: readonly FillStep[] }
+  | ({ readonly root: number; readonly control: number } & (
+      | { readonly to: "stage"; readonly steps: readonly StageStep[] }
+      | { readonly to: "look"; readonly steps: readonly LookStep[] }
+      | { readonly to: "remove"; readonly steps: readonly Removal[] }
+    ));

@@ -1,39 +1,25 @@
 /** The synchronous calls of a `Filler`. Each names its entry within an open directory, and none follows a link (I12). */
+import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
 import { hasEntries } from "../../model/acl.js";
 import { specialBitsFor } from "../../model/content.js";
+import { baseNameOf } from "../../model/path.js";
 import { dataIn } from "../holes.js";
-import { CREATE, lastError, libc, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
-import { cString } from "../on-disk.js";
+import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
 import { some } from "../pool.js";
 import { ACL } from "../rights.js";
 import { CONTROL } from "../root.js";
-import { releaseSync, unlessCode } from "../sync-calls.js";
+import { packStat } from "../stat.js";
+import { readAtSync, releaseSync, statOfSync, unlessCode } from "../sync-calls.js";
 import { timesOf } from "../times.js";
-import { codeOf, type FileOwner, USER, type Xattrs } from "../volume.js";
-import type { FileAttributes, Filled, FillJob, FillStep } from "./job.js";
+import { type Attributes, codeOf, type FileOwner, type Stat, USER, type Xattrs } from "../volume.js";
+import { call, tryCall } from "./at-calls.js";
+import type { Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
+import { SyncLiveTree, statIn, unlessFailed } from "./sync-live.js";
 
-const calls = {
-  openat: libc.func("int openat(int at, const char *name, int flags, unsigned int mode)"),
-  mkdirat: libc.func("int mkdirat(int at, const char *name, unsigned int mode)"),
-  symlinkat: libc.func("int symlinkat(const uint8_t *target, int at, const char *name)"),
-  linkat: libc.func("int linkat(int from, const char *old, int at, const char *name, int flags)"),
-  unlinkat: libc.func("int unlinkat(int at, const char *name, int flags)"),
-  fchownat: libc.func("int fchownat(int at, const char *name, uint32_t uid, uint32_t gid, int flags)"),
-  futimens: libc.func("int futimens(int fd, const int64_t *times)"),
-  utimensat: libc.func("int utimensat(int at, const char *name, const int64_t *times, int flags)"),
-  fsetxattr: libc.func("int fsetxattr(int fd, const char *name, const uint8_t *value, size_t size, int flags)"),
-  fremovexattr: libc.func("int fremovexattr(int fd, const char *name)"),
-};
-
-const ifPath = (value: unknown): unknown => (typeof value === "string" ? cString(value) : value);
-
-function call(name: keyof typeof calls, ...values: unknown[]): number {
-  const result: number = calls[name](...(name === "fsetxattr" ? values : values.map(ifPath)));
-  if (result < 0) throw lastError(name);
-  return result;
-}
-
+const FICLONE = 0x40049409;
+/** To share the blocks of a smaller file takes longer than to write it. */
+const CLONED_BYTES_MIN = 64 * 1024;
 const AT_SYMLINK_NOFOLLOW = 0x100;
 const AT_EMPTY_PATH = 0x1000;
 const SAME_OWNER = 0xffffffff;
@@ -51,7 +37,21 @@ const NO_ATTRIBUTE = ["ENODATA", "ENOTSUP", "EOPNOTSUPP"];
 /** A path that leaves the tree, or enters `.safefile`. The service has never accepted one. */
 const UNSAFE = new RegExp(`(^|/)\\.{0,2}(/|$)|^\\${CONTROL}(/|$)|\\0`);
 
-export const fill = ({ root, steps }: FillJob): Filled => new SyncFill(root).run(steps);
+export function carryOut(job: FillJob): unknown {
+  if (job.to === "fill") return new SyncFill(job.root).run(job.steps);
+  using live = new SyncLiveTree(job.root, job.control);
+  if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
+  if (job.to === "look") return job.steps.map((step) => unlessFailed(() => live.look(step)));
+  return job.steps.map((step) => unlessFailed(() => live.remove(step)));
+}
+
+/** What was read last. Only copies of it leave this thread. */
+let scratch = Buffer.alloc(0);
+
+function read(fd: number, sizeBytes: number): Buffer {
+  if (scratch.length < sizeBytes) scratch = Buffer.allocUnsafeSlow(sizeBytes);
+  return readAtSync(fd, sizeBytes, 0, scratch);
+}
 
 class SyncFill {
   private readonly filled: Filled = { problems: [], unowned: 0 };
@@ -82,9 +82,46 @@ class SyncFill {
     }
   }
 
+  stageAll(steps: readonly StageStep[], live: SyncLiveTree): (PackedMade | undefined)[] {
+    try {
+      return steps.map((step) => unlessFailed(() => this.stage(step, live)));
+    } finally {
+      this.release();
+    }
+  }
+
+  /** Unlike a rebuild it replaces nothing: where names differ only in case, that could be another file of the transaction. */
+  private stage(step: StageStep, live: SyncLiveTree): PackedMade | undefined {
+    const [at, name] = this.placeOf(step);
+    let made: PackedMade | undefined;
+    if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
+    const fd = step.is === "hard link" ? undefined : call("openat", at, name, CREATE, firstModeOf(step.attributes));
+    try {
+      made = step.is === "hard link" ? linked(at, name, step) : withOpen(fd!, (to) => this.staged(to, step, live));
+      return made;
+    } finally {
+      if (!made) tryCall("unlinkat", at, name, 0);
+    }
+  }
+
+  /** Fills a staged file and reads it back. Undefined if it lacks an attribute. */
+  private staged(fd: number, step: StageStep & { is: "file" | "copy" }, live: SyncLiveTree): PackedMade | undefined {
+    if (step.is === "file") write(fd, step.bytes, 0);
+    else live.withFile(step.of, (from) => copy(from, fd, step.sizeBytes));
+    const stat = this.finish(fd, step.path, step.attributes as Attributes);
+    if (this.filled.problems.splice(0).length > 0) return undefined;
+    const bytes = read(fd, stat.sizeBytes);
+    const isRead = step.is === "copy" && step.isRead;
+    return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined];
+  }
+
+  private placeOf({ path }: FillStep): [at: number, name: string] {
+    const slash = path.lastIndexOf("/");
+    return [slash < 0 ? this.root : this.hold(path.slice(0, slash)), path.slice(slash + 1)];
+  }
+
   private take(step: FillStep): void {
-    const slash = step.path.lastIndexOf("/");
-    const [at, name] = [slash < 0 ? this.root : this.hold(step.path.slice(0, slash)), step.path.slice(slash + 1)];
+    const [at, name] = this.placeOf(step);
     if (step.is === "file") this.file(at, name, step);
     else if (step.is === "link") this.link(at, name, step);
     else if (step.is === "hard link") this.hardLink(at, name, step);
@@ -180,8 +217,7 @@ class SyncFill {
   }
 
   private file(at: number, name: string, { path, offset, bytes, attributes }: FillStep & { is: "file" }): void {
-    // No other user can enter the directories yet, so most files can have their mode at once.
-    const mode = attributes && !attributes.xattrs && at !== this.root ? attributes.mode : 0o600;
+    const mode = firstModeOf(at === this.root ? undefined : attributes);
     const opened =
       offset === 0
         ? this.anew(at, name, () => call("openat", at, name, CREATE, mode))
@@ -193,21 +229,23 @@ class SyncFill {
         if (attributes) this.finish(fd, path, attributes);
       });
     } catch (error) {
-      calls.unlinkat(at, cString(name), 0);
+      tryCall("unlinkat", at, name, 0);
       throw error;
     }
   }
 
-  private finish(fd: number, path: string, attributes: FileAttributes): void {
+  private finish(fd: number, path: string, attributes: Attributes): Stat {
     const { mode, mtimeNs, owner, xattrs, acl } = attributes;
     this.setXattrs(fd, path, xattrs);
     const bits = this.withAcl(fd, path, mode, acl);
     call("futimens", fd, timesOf(mtimeNs));
-    const found = fs.fstatSync(fd);
-    if ((found.mode & 0o777) !== bits) fs.fchmodSync(fd, bits);
-    if (found.uid !== owner.uid || found.gid !== owner.gid) this.give(fd, "", owner);
+    const found = statOfSync(fd);
+    const isGiven = owner && (found.owner.uid !== owner.uid || found.owner.gid !== owner.gid);
+    if (found.mode !== bits) fs.fchmodSync(fd, bits);
+    if (isGiven) this.give(fd, "", owner);
     // Last, because a change of the owner clears them.
     if (attributes.specialBits) fs.fchmodSync(fd, bits | specialBitsFor(attributes, fs.fstatSync(fd)));
+    return found.mode !== bits || isGiven || attributes.specialBits ? statOfSync(fd) : found;
   }
 
   private setXattrs(fd: number, path: string, xattrs: Xattrs | undefined): void {
@@ -242,18 +280,38 @@ class SyncFill {
   }
 }
 
+/** No other user can enter the directories yet, so most files can have their mode at once. Extended attributes need the right to write. */
+const firstModeOf = (attributes: Attributes | undefined): number =>
+  attributes && !attributes.xattrs ? attributes.mode : 0o600;
+
+function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard link" }): PackedMade | undefined {
+  const stat = statIn(at, name);
+  if (stat?.type !== "file") return undefined;
+  const readAll = (fd: number) => new Uint8Array(read(fd, readBytes as number));
+  const bytes = readBytes === undefined ? undefined : withOpen(call("openat", at, name, OPEN_PLAIN, 0), readAll);
+  return [packStat(stat), undefined, bytes];
+}
+
+/** Shares blocks where the file system can. Another program may be appending to the source. */
+function copy(from: number, to: number, sizeBytes: number): void {
+  if (sizeBytes > CLONED_BYTES_MIN && tryCall("ioctl", to, FICLONE, from) === 0) fs.ftruncateSync(to, sizeBytes);
+  else write(to, [read(from, sizeBytes)], 0);
+}
+
 const removeAcl = (fd: number, kind: string): unknown =>
   unlessCode(NO_ATTRIBUTE, () => call("fremovexattr", fd, ACL + kind));
 
 /** A network file system may report a failed write only when the file is closed. */
-function withOpen(fd: number, use: (fd: number) => void): void {
+function withOpen<T>(fd: number, use: (fd: number) => T): T {
+  let result: T;
   try {
-    use(fd);
+    result = use(fd);
   } catch (error) {
     releaseSync(fd);
     throw error;
   }
   fs.closeSync(fd);
+  return result;
 }
 
 /** Appends to a file that ends at `offset`. Blocks of zeros become holes. */

@@ -1,0 +1,167 @@
+import { RevisionCorruptError } from "../errors/index.js";
+import type { PackedBody } from "../history/packs/pack.js";
+import type { Content } from "../model/content.js";
+import { eachOf } from "../model/each.js";
+import type { LargeChange, Sent } from "../model/large-change.js";
+import type { RevisionId } from "../model/loan.js";
+import type { Copied, Source } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
+import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
+import { readLive } from "../write/pipeline/filling.js";
+import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
+import type { TreeDependencies } from "./dependencies.js";
+import type { Unit } from "./survey.js";
+
+/** Sent contents that lie this close together are read at once. */
+const GAP_BYTES_MAX = 4096;
+const RANGES_PARALLEL = 8;
+
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** Where the bytes of a new file come from. */
+export interface Given extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
+  readonly attributes: Copied["attributes"];
+  /** An older revision with the same bytes, which retention may remove at any time. */
+  readonly earlier?: RevisionId | undefined;
+  /** Where a pack has the bytes of `earlier`, if that is known already. */
+  readonly earlierBody?: PackedBody | undefined;
+  /** A live file that has them, whose blocks the new one may share. */
+  readonly live?: FilePath;
+  /** All of them, if they are in memory. */
+  readonly bytes?: Uint8Array | undefined;
+  read(): Chunks;
+}
+
+/** Finds the contents that the paths of a transaction get. */
+export class Sources {
+  constructor(
+    private readonly dependencies: TreeDependencies,
+    private readonly change: LargeChange,
+  ) {}
+
+  /** Reads the contents that were sent for `units`, in as few calls as their places allow. */
+  async sentFor(units: readonly Unit[]): Promise<Map<Unit, Uint8Array>> {
+    const all = units.flatMap((unit) => {
+      const sent = unit.intent.source;
+      return sent?.from === "sent" && sent.sizeBytes > 0 ? [{ unit, sent }] : [];
+    });
+    const ranges: { offset: number; end: number; within: { unit: Unit; sent: Sent }[] }[] = [];
+    for (const each of all.sort((left, right) => left.sent.offset - right.sent.offset)) {
+      const { offset, sizeBytes } = each.sent;
+      if (offset > (ranges.at(-1)?.end ?? -Infinity) + GAP_BYTES_MAX) ranges.push({ offset, end: 0, within: [] });
+      const range = ranges.at(-1)!;
+      range.end = Math.max(range.end, offset + sizeBytes);
+      range.within.push(each);
+    }
+    const found = new Map<Unit, Uint8Array>();
+    await eachOf(ranges, RANGES_PARALLEL, async ({ offset, end, within }) => {
+      const parts: Uint8Array[] = [];
+      for await (const part of this.change.read?.({ offset, sizeBytes: end - offset }) ?? []) parts.push(part);
+      const bytes = joined(parts);
+      for (const { unit, sent } of within)
+        found.set(unit, bytes.subarray(sent.offset - offset, sent.offset - offset + sent.sizeBytes));
+    });
+    return found;
+  }
+
+  /** `holding` is that of the unit's origin, and `sent` what `sentFor` has read. */
+  async of({ intent, base, origin }: Unit, holding: Holding | undefined, sent?: Uint8Array): Promise<Given> {
+    const { source } = intent;
+    if (origin && holding) {
+      const { content, bytes } = holding;
+      const { sha256, sizeBytes } = content;
+      const read = () => (bytes ? [bytes] : readLive(this.dependencies.volume, origin.path, sizeBytes));
+      return { sha256, sizeBytes, attributes: content, live: origin.path, bytes, read };
+    }
+    switch (source?.from) {
+      case "sent": {
+        const { sha256, sizeBytes } = source;
+        const read = () => (sent ? [sent] : (this.change.read?.(source) ?? []));
+        return { sha256, sizeBytes, attributes: await this.replacedBy(base), bytes: sent, read };
+      }
+      case "revision":
+        return await this.revision(base, source);
+      case "copy": {
+        const { content, revision = source.revision, attributes, read } = await source.open();
+        return content
+          ? this.stored(base, content, { path: source.path, revision })
+          : { attributes: attributes ?? (await this.replacedBy(base)), read };
+      }
+      default:
+        return { attributes: undefined, read: () => [] };
+    }
+  }
+
+  /** One record has the content, the place of its bytes, and the lender. For a lost file that is the head, which is at hand. */
+  private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<Given> {
+    const { operation, path, revision } = source;
+    const isHead = path === base.path && base.head?.record.operation === operation;
+    const found = isHead
+      ? base.head
+      : operation && (await this.dependencies.archive.changeAt({ operation, path, revision }).catch(ignoreDamage));
+    const content = found && found.change.revision === revision ? found.change.content : undefined;
+    if (!operation || !found || !content) return this.stored(base, await source.find(), { path, revision });
+    const earlier = { operation, path, revision };
+    return { ...this.stored(base, content, { path, revision }), earlier, earlierBody: found.body };
+  }
+
+  private stored(base: TreeBase, content: Content, id: Omit<RevisionId, "operation">): Given {
+    const { sha256, sizeBytes, body } = content;
+    const packed = "object" in body && body.packed && ownerOf(body.object)?.operation;
+    const operation = isHeadOf(base, id, content) ? base.head?.record.operation : packed;
+    const read = () => this.readStored(content, id);
+    return { sha256, sizeBytes, attributes: content, earlier: operation ? { operation, ...id } : undefined, read };
+  }
+
+  private async *readStored(content: Content, id: Omit<RevisionId, "operation">) {
+    try {
+      yield* this.dependencies.store.read(content);
+    } catch (error) {
+      throw error instanceof ContentCorruptError
+        ? new RevisionCorruptError({ ...id, where: error.where }, error)
+        : error;
+    }
+  }
+
+  /** The attributes that a write keeps. A link has none that would suit a file. */
+  private async replacedBy(base: TreeBase): Promise<Given["attributes"]> {
+    const { volume } = this.dependencies;
+    if (base.stat?.type !== "file") return undefined;
+    if (!isExternal(base)) return base.head?.change.content;
+    await using live = await volume.locate(base.path);
+    return {
+      mode: base.stat.mode,
+      owner: base.stat.owner,
+      xattrs: await volume.xattrs(live),
+      acl: await volume.acl(live),
+    };
+  }
+}
+
+const joined = (parts: readonly Uint8Array[]): Uint8Array => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
+
+/** `given` with its `bytes`, unless there are more than `bytesMax`. Its `read` then goes on where this one has stopped. */
+export async function gathered(given: Given, bytesMax: number): Promise<Given> {
+  const chunks = given.read();
+  const rest = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
+  const parts: Uint8Array[] = [];
+  for (let sizeBytes = 0; sizeBytes <= bytesMax; ) {
+    const next = await rest.next();
+    if (next.done) {
+      const bytes = joined(parts);
+      return { ...given, bytes, read: () => [bytes] };
+    }
+    parts.push(next.value);
+    sizeBytes += next.value.length;
+  }
+  const read = async function* () {
+    try {
+      yield* parts;
+      for (let next = await rest.next(); !next.done; next = await rest.next()) yield next.value;
+    } finally {
+      await rest.return?.();
+    }
+  };
+  return { ...given, read };
+}

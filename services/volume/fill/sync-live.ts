@@ -1,0 +1,123 @@
+/** The synchronous calls of a `Filler` on the live paths of a volume that is served. None follows a link or crosses a mount (I12). */
+import fs from "node:fs";
+import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
+import { isChangeableSync, kindredOf } from "../dry-run.js";
+import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toStatus } from "../native.js";
+import { projectSync } from "../rename-boundary.js";
+import { packInspected, packStat } from "../stat.js";
+import { isComplete, statAt } from "../survey.js";
+import { inspectSync, releaseSync, statOfSync } from "../sync-calls.js";
+import { codeOf, type Direction, type Stat } from "../volume.js";
+import { tryCall } from "./at-calls.js";
+import type { LookStep, PackedLook, Removal, Removed } from "./job.js";
+
+const AT_REMOVEDIR = 0x200;
+
+const statx = Buffer.alloc(STATX_BYTES);
+const view = new DataView(statx.buffer, statx.byteOffset, STATX_BYTES);
+
+const unusual = (what: string): Error => Object.assign(new Error(what), { code: "EAGAIN" });
+
+/** What is at `name` in an open directory; undefined for nothing. */
+export function statIn(directory: number, name: string): Stat | undefined {
+  const found = statxSync(directory, name, statx);
+  if (found === "missing") return undefined;
+  if (found === "failed" || !isComplete(view, 0)) throw unusual("the look has failed");
+  return statAt(view, 0);
+}
+
+/** Undefined after any error of the file system. The single calls of `Volume` then meet it again, and explain it. */
+export function unlessFailed<T>(act: () => T): T | undefined {
+  try {
+    return act();
+  } catch (error) {
+    if (codeOf(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
+/** The live tree for one job. Its paths are sorted, so it opens and examines each of their directories about once. */
+export class SyncLiveTree implements Disposable {
+  /** `verdicts` has those of `dryRun`, by `kindredOf`. */
+  private held: { readonly path: string; readonly fd: number; readonly verdicts: Map<string, boolean> } | undefined;
+  private hasProject: boolean | undefined;
+
+  constructor(
+    private readonly root: number,
+    private readonly control: number,
+  ) {}
+
+  [Symbol.dispose](): void {
+    if (this.held) releaseSync(this.held.fd);
+    this.held = undefined;
+  }
+
+  /** Good until the next call for another directory. */
+  parentOf(path: FilePath): NonNullable<SyncLiveTree["held"]> {
+    const parent = parentOf(path) || ".";
+    if (this.held?.path === parent) return this.held;
+    this[Symbol.dispose]();
+    const fd = openBeneathSync(this.root, parent);
+    if (fd === undefined) throw unusual("the directory cannot be opened");
+    this.held = { path: parent, fd, verdicts: new Map() };
+    return this.held;
+  }
+
+  /** Holds a plain file open for `use`. */
+  withFile<T>(path: FilePath, use: (fd: number) => T): T {
+    const fd = openFileSync(this.parentOf(path).fd, baseNameOf(path), true);
+    if (fd === undefined) throw unusual("the file cannot be opened");
+    try {
+      if (statOfSync(fd).type !== "file") throw unusual("it is no plain file");
+      return use(fd);
+    } finally {
+      releaseSync(fd);
+    }
+  }
+
+  look([path, direction, sizeBytes, ctimeNs]: LookStep): PackedLook {
+    const stat = statIn(this.parentOf(path).fd, baseNameOf(path));
+    const isChangeable = direction !== undefined && this.isChangeable(path, direction, stat);
+    const isInDoubt = stat?.type === "file" && stat.sizeBytes === sizeBytes && stat.ctimeNs !== ctimeNs;
+    const read = (fd: number) => (hasXattrsSync(fd) ? undefined : packInspected(inspectSync(fd, stat?.sizeBytes ?? 0)));
+    const inspected = isInDoubt ? this.withFile(path, read) : undefined;
+    // The attributes from after the read belong to the digest only if they are those from before it.
+    const isSteady = inspected?.[0][1] === stat?.inode && inspected?.[0][9] === stat?.ctimeNs;
+    return [stat && packStat(stat), isChangeable, isSteady ? inspected?.[1] : undefined];
+  }
+
+  /** Comes right after `statIn`. */
+  private isChangeable(path: FilePath, direction: Direction, stat: Stat | undefined): boolean {
+    const { control } = this;
+    const { fd: directory, verdicts } = this.parentOf(path);
+    const kindred = kindredOf(direction, stat && toStatus(statx));
+    this.hasProject ??= projectSync(`/proc/self/fd/${control}/.`).isInherited;
+    const verdict = verdicts.get(kindred) ?? isChangeableSync({ path, direction, directory, control });
+    // Each file may belong to a project of its own.
+    if (!this.hasProject) verdicts.set(kindred, verdict);
+    return verdict;
+  }
+
+  remove({ path, through, was }: Removal): Removed | undefined {
+    const [{ fd }, name] = [this.parentOf(path), baseNameOf(path)];
+    const stat = statIn(fd, name);
+    if (!stat) return "gone";
+    const isAsItWas =
+      was === "directory"
+        ? stat.type === "directory" && this.isEmpty(path)
+        : stat.type !== "directory" &&
+          (stat.inode === was.inode || (stat.sizeBytes === was.sizeBytes && stat.mtimeNs === was.mtimeNs));
+    if (!isAsItWas || tryCall("renameat", fd, name, this.control, through) < 0) return undefined;
+    return tryCall("unlinkat", this.control, through, was === "directory" ? AT_REMOVEDIR : 0) < 0 ? "taken" : "gone";
+  }
+
+  private isEmpty(path: FilePath): boolean {
+    const fd = openBeneathSync(this.root, path);
+    if (fd === undefined) return false;
+    try {
+      return fs.readdirSync(`/proc/self/fd/${fd}`).length === 0;
+    } finally {
+      releaseSync(fd);
+    }
+  }
+}

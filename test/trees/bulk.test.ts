@@ -1,0 +1,180 @@
+/** A large transaction stages in bulk: on the filler's thread, or by single calls side by side. Both give the same tree. */
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { buffer } from "node:stream/consumers";
+import { type TestContext, test } from "node:test";
+import type { LargeChange, TreeIntent, Whole } from "../../services/model/large-change.js";
+import type { FilePath } from "../../services/model/path.js";
+import { ANYTHING } from "../../services/trees/expansion.js";
+import { VolumeFiller } from "../../services/volume/fill/filler.js";
+import type { Name } from "../../services/volume/volume.js";
+import { type Core, refusal, World } from "../support/core.js";
+import { checkRetry, checkWhole, deploy, prepare, submit } from "./course.js";
+
+const MIB = 1024 * 1024;
+const TIME_NS = 1_500_000_000_123_456_789n;
+const FILES: Record<string, Buffer> = {
+  empty: Buffer.alloc(0),
+  tiny: randomBytes(100),
+  "d/small": randomBytes(5_000),
+  "d/middle": randomBytes(70_000),
+  "d/holes": Buffer.concat([randomBytes(10), Buffer.alloc(500_000)]),
+  "d/e/large": randomBytes(MIB + 1),
+  "d/e/marked": randomBytes(300),
+};
+
+async function start(t: TestContext, volumeKind: "local" | "network" = "local") {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true, config: { volumeKind } });
+  const large = (change: Partial<LargeChange>) => submit(core, { intents: [], large: { intents: [], ...change } }, "");
+  const whole = (action: "move" | "copy", path: string, target: string) =>
+    large({ wholes: [{ action, path, target, precondition: ANYTHING, targetPrecondition: ANYTHING } as Whole] });
+  return { core, large, whole, at: (path: string) => `${world.root}/${path}` };
+}
+
+/** Files named "marked" get an extended attribute, and all a mode that lets nobody write. */
+function sending(top: string, files: Record<string, Buffer>) {
+  const all = Buffer.concat(Object.values(files));
+  let end = 0;
+  const intents = Object.entries(files).map(([name, bytes]): TreeIntent => {
+    const source = {
+      from: "sent" as const,
+      offset: end,
+      sizeBytes: bytes.length,
+      sha256: hash("sha256", bytes, "buffer"),
+    };
+    end += bytes.length;
+    const xattrs = name.endsWith("marked") ? { set: { mark: Buffer.from("x") }, remove: [] } : undefined;
+    const path = `${top}/${name}` as FilePath;
+    return { path, kind: "WRITE", source, mode: 0o446, mtimeNs: TIME_NS, precondition: ANYTHING, xattrs };
+  });
+  const sent = { all, reads: 0 };
+  const read: LargeChange["read"] = async function* ({ offset, sizeBytes }) {
+    sent.reads += 1;
+    yield all.subarray(offset, offset + sizeBytes);
+  };
+  return { intents, read, sent };
+}
+
+async function storedAt(core: Core, path: string, revision: number): Promise<Buffer> {
+  const { content } = await core.revisions.find(path as FilePath, revision);
+  return await buffer(core.store.read(content!));
+}
+
+for (const kind of ["local", "network"] as const)
+  test(`files of every size are written, copied and moved with their attributes on a ${kind} volume`, async (t) => {
+    const { core, large, whole, at } = await start(t, kind);
+    const created = t.mock.method(core.volume, "create");
+    const check = async (top: string, mtimeNs?: bigint) => {
+      for (const [name, bytes] of Object.entries(FILES)) {
+        const path = `${top}/${name}` as FilePath;
+        const stat = fs.statSync(at(path), { bigint: true });
+        assert.deepEqual([stat.mode & 0o7777n, stat.nlink, stat.mtimeNs], [0o446n, 1n, mtimeNs ?? stat.mtimeNs], path);
+        assert(bytes.equals(fs.readFileSync(at(path))) && bytes.equals(await storedAt(core, path, 1)), path);
+        const { xattrs } = (await core.volume.examine(path, 0))!;
+        assert.deepEqual(Object.keys(xattrs), name.endsWith("marked") ? ["mark"] : [], path);
+        assert.equal((await core.files.peek(path))?.revision, 1, path);
+      }
+      assert(fs.statSync(at(`${top}/d/holes`)).blocks < 100);
+    };
+    await large(sending("a", FILES));
+    await check("a", TIME_NS);
+    const { ino } = fs.statSync(at("a/tiny"));
+    await whole("move", "a", "b");
+    await check("b", TIME_NS);
+    assert.deepEqual([fs.statSync(at("b/tiny")).ino, fs.existsSync(at("a"))], [ino, false]);
+    await whole("copy", "b", "c");
+    await check("c");
+    const singly = created.mock.calls.flatMap(
+      ({ arguments: [name] }) => /\/put\/.*?(\w+)$/.exec((name as Name).at)?.[1] ?? [],
+    );
+    if (kind === "local") assert.deepEqual(singly, ["large", "large"]);
+  });
+
+test("the deploy of the tests with kills and power cuts comes out the same on the thread", async (t) => {
+  const { core } = await start(t);
+  await prepare(core);
+  await deploy(core);
+  await checkRetry(core, await checkWhole(core, true));
+});
+
+test("I6: bytes that do not read back with their digest fail the transaction", async (t) => {
+  const { large, at } = await start(t);
+  const { sent, ...change } = sending("a", FILES);
+  sent.all[150]! ^= 1;
+  const { reason, message } = await refusal(large(change));
+  assert.deepEqual([reason, message.includes("a/d/small"), fs.existsSync(at("a"))], ["CHECKSUM_MISMATCH", true, false]);
+});
+
+test("I4: a moved file that has got other bytes or rights, with its size and time, is kept before it is replaced", async (t) => {
+  const { core, large, whole, at } = await start(t);
+  const names = ["same", "bytes", "mode"];
+  const filesOf = (text: string) => Object.fromEntries(names.map((name) => [name, Buffer.from(text)]));
+  await large(sending("a", filesOf("old")));
+  await whole("move", "a", "b");
+  const { atime, mtime } = fs.statSync(at("b/bytes"));
+  fs.chmodSync(at("b/bytes"), 0o600);
+  fs.writeFileSync(at("b/bytes"), "out");
+  fs.chmodSync(at("b/bytes"), 0o446);
+  fs.utimesSync(at("b/bytes"), atime, mtime);
+  fs.chmodSync(at("b/mode"), 0o600);
+  await large(sending("b", filesOf("new")));
+  const second = await Promise.all(names.map(async (name) => String(await storedAt(core, `b/${name}`, 2))));
+  assert.deepEqual(second, ["new", "out", "old"]);
+});
+
+test("small contents that were sent are read together", async (t) => {
+  const { large } = await start(t, "network");
+  const { sent, ...change } = sending("a", Object.fromEntries([..."abcdef"].map((name) => [name, randomBytes(10)])));
+  await large(change);
+  assert.equal(sent.reads, 1);
+});
+
+test("the volume is flushed while many files are staged, and not only at the end", async (t) => {
+  const { core, large } = await start(t);
+  const flushes = t.mock.method(core.volume, "syncAll");
+  await large(sending("a", { one: Buffer.from("1") }));
+  const usual = flushes.mock.callCount();
+  const bytes = randomBytes(MIB);
+  await large(sending("b", Object.fromEntries(Array.from({ length: 17 }, (_, at) => [at, bytes]))));
+  assert.equal(flushes.mock.callCount(), 2 * usual + 2);
+});
+
+test("I12: the thread leaves what has changed since the look, and follows no link", async (t) => {
+  const { core, at } = await start(t);
+  fs.mkdirSync(at("d/full"), { recursive: true });
+  for (const name of ["d/same", "d/changed", "d/full/new"]) fs.writeFileSync(at(name), "1");
+  fs.symlinkSync("d", at("link"));
+  const seen = async (path: string) => {
+    const { sizeBytes, mtimeNs } = (await core.volume.peek(path as FilePath))!;
+    return { sizeBytes, mtimeNs };
+  };
+  const steps = [
+    { path: "link/same", was: await seen("d/same") },
+    { path: "d/changed", was: await seen("d/changed") },
+    { path: "d/full", was: "directory" as const },
+    { path: "d/same", was: await seen("d/same") },
+  ].map(({ path, was }) => ({ path: path as FilePath, through: "taken", was }));
+  fs.appendFileSync(at("d/changed"), "2");
+  const filler = VolumeFiller.of(core.volume)!;
+  // Without the directory of its phase, a publisher that wakes late removes nothing (I3).
+  assert.deepEqual(await filler.remove([{ ...steps[3]!, through: "missing/1" }]), [undefined]);
+  assert.deepEqual(await filler.remove(steps), [undefined, undefined, undefined, "gone"]);
+  assert.deepEqual(fs.readdirSync(at("d")).sort(), ["changed", "full"]);
+  const linked = await filler.stage([{ is: "hard link", path: "linked", of: "link/changed" as FilePath }]);
+  assert.deepEqual([linked, fs.existsSync(at(".safefile/linked"))], [[undefined], false]);
+});
+
+test("where hosts keep old names, a file that moves alone becomes a copy, and one in a directory stays the same", async (t) => {
+  const { core, large, whole, at } = await start(t, "network");
+  Object.defineProperty(core.volume, "keepsOldNames", { value: true });
+  await large(sending("a", { file: FILES["d/small"]! }));
+  const { ino } = fs.statSync(at("a/file"));
+  assert.deepEqual((await whole("move", "a", "b")).warnings?.sentences, []);
+  assert.equal(fs.statSync(at("b/file")).ino, ino);
+  const { warnings } = await whole("move", "b/file", "b/other");
+  assert.match(String(warnings?.sentences), /^b\/other is a copy .* at its old path/);
+  assert.deepEqual([fs.statSync(at("b/other")).ino === ino, fs.readdirSync(at("b"))], [false, ["other"]]);
+  assert(FILES["d/small"]!.equals(await storedAt(core, "b/other", 1)));
+});
