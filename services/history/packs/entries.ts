@@ -1,10 +1,11 @@
 /** Keys and values of a pack's tables. */
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { fromBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { Run } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import { withoutBytes } from "../../model/record.js";
+import { toWire } from "../../model/wire.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation, encodeOperation } from "../../storage/journal/record.js";
 import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored-loan.js";
@@ -12,10 +13,14 @@ import type { BorrowedBody, PackedBody, PackedChange, PackedPath, PackRef, Piece
 import { stamped, stampOf } from "./stamp.js";
 
 const HASH_BYTES = 20;
+const key = Buffer.alloc(HASH_BYTES + 8);
 
 /** The key of a change in the table of revisions. Revision 0 is the entry of the path itself. */
 export function revisionKey(hash: PathHash, revision: number): string {
-  return Buffer.from(hash + revision.toString(16).padStart(16, "0"), "hex").toString("latin1");
+  key.write(hash, "hex");
+  key.writeUInt32BE(Math.floor(revision / 2 ** 32), HASH_BYTES);
+  key.writeUInt32BE(revision >>> 0, HASH_BYTES + 4);
+  return key.toString("latin1");
 }
 
 /** The parts of a receipt follow each other, before any other operation. */
@@ -27,7 +32,7 @@ export const revisionPartOf = (key: string): number => Number(Buffer.from(key, "
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
 export const encodePath = ({ path, ranges, periods = [] }: Omit<PackedPath, "changes">): Uint8Array =>
-  toBinary(stored.PackedPathSchema, {
+  toWire(stored.PackedPathSchema, {
     $typeName: "safefile.storage.v1.PackedPath",
     path,
     periods: periods.flatMap(({ first, last, earliestMs, latestMs }) =>
@@ -116,7 +121,7 @@ function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedB
 }
 
 export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
-  toBinary(stored.PackedChangeSchema, {
+  toWire(stored.PackedChangeSchema, {
     $typeName: "safefile.storage.v1.PackedChange",
     record: encodeOperation(withoutBytes(change.record)),
     body: encodeBody(change.body),

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { toBinary } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { addRun, compose, isLent, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
+import { toWire } from "../../model/wire.js";
 import { encodeRevisionId } from "../../storage/journal/stored-loan.js";
 import type { BlockWriter } from "./block-writer.js";
 import { revisionKey, type StoredLoan } from "./entries.js";
@@ -58,7 +58,7 @@ export class LoanWriter {
     }
     this.added.set(keyOf(id), loan);
     const key = [loan.lender, id].map(({ path, revision }) => revisionKey(pathHash(path), revision)).join("");
-    assert(this.table.set(key, toBinary(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
+    assert(this.table.set(key, toWire(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
     return loan;
   }
 

@@ -144,7 +144,7 @@ export class Packs implements PackDependencies {
   /** The newest change of `path` below `revision` that lies in a sound block. */
   async below(ref: PackRef, path: FilePath, revision: number): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
-    const keys = keysOf(path, 1, Math.min(revision - 1, Number.MAX_SAFE_INTEGER));
+    const keys = keysOf(path, 1, Math.max(0, Math.min(revision - 1, Number.MAX_SAFE_INTEGER)));
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys).reverse()) {
       const raw = await this.cached(file, block).catch((error: unknown) => {
         if (!(error instanceof PackDamagedError)) throw error;

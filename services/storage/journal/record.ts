@@ -14,6 +14,7 @@ import type {
   PathChange,
   ReceiptPart,
 } from "../../model/record.js";
+import { toWire } from "../../model/wire.js";
 import type { Mark } from "./position.js";
 import { decodeLoan, encodeLoan } from "./stored-loan.js";
 
@@ -263,7 +264,7 @@ export const rightsFromText = (text: string): DirectoryRights =>
 
 /** The payload of an OPERATION frame. Its messages are literals, because `create` takes as long as the encoding. */
 export const encodeOperation = (record: OperationRecord): Uint8Array =>
-  toBinary(stored.OperationRecordSchema, {
+  toWire(stored.OperationRecordSchema, {
     $typeName: "safefile.storage.v1.OperationRecord",
     operationId: record.operation,
     requestId: record.requestId,

@@ -1,0 +1,168 @@
+/**
+ * Encodes the stored messages to the bytes that `toBinary` gives, in a third of its time. That takes three or four new
+ * buffers for each message, and a tree has several messages for each path. This knows only the types that they use.
+ */
+import assert from "node:assert/strict";
+import { type DescField, type DescMessage, type MessageShape, ScalarType } from "@bufbuild/protobuf";
+import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
+
+const SCRATCH_BYTES = 64 * 1024;
+const VARINT_BYTES_MAX = 10;
+const [VARINT, DELIMITED] = [0, 2];
+const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
+
+const usual = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
+let scratch = usual;
+let end = 0;
+
+type Write = (value: never) => void;
+
+function reserve(sizeBytes: number): void {
+  if (end + sizeBytes <= scratch.length) return;
+  const larger = Buffer.allocUnsafeSlow(Math.max(2 * scratch.length, end + sizeBytes + SCRATCH_BYTES));
+  scratch.copy(larger, 0, 0, end);
+  scratch = larger;
+}
+
+/** Up to 2 ** 53. */
+function varint(value: number): void {
+  reserve(VARINT_BYTES_MAX);
+  let rest = value;
+  for (; rest > 0x7f; rest = Math.floor(rest / 0x80)) scratch[end++] = (rest & 0x7f) | 0x80;
+  scratch[end++] = rest;
+}
+
+function uint32(value: number): void {
+  assert(value >>> 0 === value, "a stored number has 32 bits");
+  varint(value);
+}
+
+function uint64(value: bigint): void {
+  assert(BigInt.asUintN(64, value) === value, "a stored number has 64 bits");
+  reserve(VARINT_BYTES_MAX);
+  let rest = value;
+  for (; rest > SAFE_MAX; rest >>= 7n) scratch[end++] = Number(rest & 0x7fn) | 0x80;
+  varint(Number(rest));
+}
+
+function signed(value: bigint): bigint {
+  assert(BigInt.asIntN(64, value) === value, "a stored number has 64 bits");
+  return value;
+}
+
+function bytes(value: Uint8Array): void {
+  varint(value.length);
+  reserve(value.length);
+  scratch.set(value, end);
+  end += value.length;
+}
+
+function string(value: string): void {
+  const sizeBytes = Buffer.byteLength(value);
+  varint(sizeBytes);
+  reserve(sizeBytes);
+  end += scratch.write(value, end);
+}
+
+/** Puts the length before what `write` adds. Most lengths take one byte. */
+const delimited =
+  (write: Write): Write =>
+  (value) => {
+    reserve(1);
+    const from = ++end;
+    write(value);
+    const sizeBytes = end - from;
+    const more = Math.floor((31 - Math.clz32(sizeBytes | 1)) / 7);
+    reserve(more + VARINT_BYTES_MAX);
+    if (more > 0) scratch.copyWithin(from + more, from, end);
+    end = from - 1;
+    varint(sizeBytes);
+    end += sizeBytes;
+  };
+
+const SCALARS: Partial<Record<ScalarType, Write>> = {
+  [ScalarType.BOOL]: (value: boolean) => varint(Number(value)),
+  [ScalarType.UINT32]: uint32,
+  [ScalarType.UINT64]: uint64,
+  [ScalarType.INT64]: (value: bigint) => uint64(BigInt.asUintN(64, signed(value))),
+  [ScalarType.SINT64]: (value: bigint) => uint64((signed(value) << 1n) ^ (value >> 63n)),
+  [ScalarType.STRING]: string,
+  [ScalarType.BYTES]: bytes,
+};
+
+type Typed = Partial<Pick<DescField, "scalar" | "message">>;
+
+/** A value without a scalar type or a message is an enum. */
+function valueWriter({ scalar = ScalarType.UINT32, message }: Typed): Write {
+  const write = message ? delimited(writerOf(message)) : SCALARS[scalar];
+  assert(write, `no stored message had the type ${ScalarType[scalar]} so far`);
+  return write;
+}
+
+function tagged(number: number, typed: Typed, write = valueWriter(typed)): Write {
+  const isDelimited = typed.message || typed.scalar === ScalarType.STRING || typed.scalar === ScalarType.BYTES;
+  const tag = number * 8 + (isDelimited ? DELIMITED : VARINT);
+  return (value) => {
+    varint(tag);
+    write(value);
+  };
+}
+
+const each =
+  (write: Write): Write =>
+  (values: never[]) => {
+    for (const value of values) write(value);
+  };
+
+const AS_BYTES = { scalar: ScalarType.BYTES };
+
+function fieldWriter(field: DescField): Write {
+  const { number } = field;
+  if (field.fieldKind === "list")
+    return field.packed ? tagged(number, AS_BYTES, delimited(each(valueWriter(field)))) : each(tagged(number, field));
+  if (field.fieldKind !== "map") return tagged(number, field);
+  const [key, value] = [tagged(1, { scalar: field.mapKey }), tagged(2, field)];
+  const entry = (pair: [never, never]) => {
+    key(pair[0]);
+    value(pair[1]);
+  };
+  const entries = each(tagged(number, AS_BYTES, delimited(entry)));
+  return (map: object) => entries(Object.entries(map) as never);
+}
+
+const writers = new Map<DescMessage, Write>();
+
+function writerOf(schema: DescMessage): Write {
+  const known = writers.get(schema);
+  if (known) return known;
+  const fields = schema.fields
+    .toSorted((left, right) => left.number - right.number)
+    .map((field) => ({
+      name: field.localName,
+      oneof: field.oneof?.localName,
+      keepsZero: field.presence !== FeatureSet_FieldPresence.IMPLICIT,
+      write: fieldWriter(field) as (value: unknown) => void,
+    }));
+  const writer = (message: Record<string, { length?: number; case?: string; value?: unknown } | undefined>): void => {
+    for (const { name, oneof, keepsZero, write } of fields) {
+      const value = message[oneof ?? name];
+      if (oneof) {
+        if (value?.case === name) write(value.value);
+      } else if (keepsZero ? value !== undefined : value && value.length !== 0) write(value);
+    }
+  };
+  writers.set(schema, writer);
+  return writer;
+}
+
+/** A small result is a part of Node's shared pool, so nobody may transfer or free its buffer. */
+export function toWire<Schema extends DescMessage>(schema: Schema, message: MessageShape<Schema>): Uint8Array {
+  try {
+    writerOf(schema)(message as never);
+    const encoded = Buffer.allocUnsafe(end);
+    scratch.copy(encoded, 0, 0, end);
+    return encoded;
+  } finally {
+    [scratch, end] = [usual, 0];
+  }
+}
