@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { waitFor } from "../model/waiting.js";
 import { beginWriteBack } from "./native.js";
 import { counted } from "./pulse.js";
-import { codeOf, type Handle } from "./volume.js";
+import { codeOf, type Handle, succeeded } from "./volume.js";
 
 /** Most file systems allocate blocks of this size. */
 const BLOCK_BYTES = 4096;
@@ -19,7 +19,7 @@ const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVA
 const [open, close] = [counted(promisify(fs.open)), counted(promisify(fs.close))];
 const [read, write] = [counted(promisify(fs.read)), counted(promisify(fs.write))];
 const [stat, truncate] = [counted(promisify(fs.stat)), counted(promisify(fs.ftruncate))];
-const copyFile = counted(promisify(fs.copyFile));
+const [copyFile, chmod] = [counted(promisify(fs.copyFile)), counted(promisify(fs.chmod))];
 
 /** Appends `bytes` to a file that ends at `position`. Blocks of zeros are left out, and become holes. */
 export async function appendWithHoles(
@@ -64,6 +64,8 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
   } catch (error) {
     if (!NOT_SHARED.includes(codeOf(error) ?? "")) throw error;
   }
+  // The failed copy has left the mode of the source, which may forbid to write, at a target that it could not remove.
+  if (!exclusive) await succeeded(chmod(target, 0o600), ["ENOENT"]);
   const made = constants.O_WRONLY | constants.O_CREAT | (exclusive ? constants.O_EXCL : constants.O_TRUNC);
   const from = await open(source, constants.O_RDONLY);
   try {
