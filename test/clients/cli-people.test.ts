@@ -47,7 +47,15 @@ test("a path of the host that lies in the volume means that file, in each place 
   assert.deepEqual(await names("host"), ["a", "absolute", "b", "old", "ran", "sub", "tx"]);
   assert.deepEqual([await text("host/absolute"), await text("host/old")], ["new", "host/a"]);
   assert.equal(await ends(0, `ls ${volume}`), "host/\n");
+  assert.equal(await ends(0, "cat shortcut/a"), "new");
+  assert.match(await ends(3, "cat shortcut/never"), /this means \S+\/shortcut\/never, not /);
   assert.match(await ends(3, `cat ${dir}/new`), /from the root of the volume, and on this host \S+ lies in no volume/);
+});
+
+test("a name that needs a spelling is found by the path of the host, and draws no warning at the root", async () => {
+  await writeFile(`${volume}/host/e\u0301`, "decomposed");
+  assert.equal(await ends(0, `cat ${volume}/host/e\u0301`), "decomposed");
+  assert.equal(await ends(0, "cat host/e\ufffdCC81\ufffd", volume), "decomposed");
 });
 
 test("a path in another volume is refused, and one that the volume has itself keeps its meaning", async () => {
@@ -74,7 +82,7 @@ test("in a subdirectory, a script may not change the whole volume by a dot, and 
   await ends(0, "restore . --snapshot all --dry-run", here);
   assert.match(await ends(3, "cat only", here), /write mine\/only/);
   assert.equal(await ends(0, "cat mine/only", here), "mine/only");
-  assert.match(await ends(0, "rm same", here), /same means \S+, not \S+\/mine\/same/);
+  assert.match(await ends(0, "rm same", here), /same: this means \S+, not \S+\/mine\/same/);
   await ends(0, "restore / --snapshot all", here);
   await ends(0, "restore . --snapshot all", volume);
   assert.equal(await text("same"), "same");
@@ -114,7 +122,10 @@ test("restore brings back a revision, a deleted file, and a directory at a point
   assert.deepEqual([await text("back/a"), (await stat(`${volume}/back/a`)).mtimeMs], ["three", 1_000_000]);
   await ends(0, `restore back --as-of-operation ${operationId}`);
   assert.equal(await text("back/a"), "one");
-  await ends(3, "restore never-there");
+  assert.match(await ends(3, "restore never-there"), /it has no history/);
+  assert.match(await ends(2, "restore back --as-of tomorrow"), /: --as-of lies in the future/);
+  assert.match(await ends(2, "mv back back/in"), /: The target must not lie below/);
+  assert.match(await ends(2, "cat back/.safefile"), /: The path has the reserved/);
 });
 
 test("restore brings back a deleted directory as it was last, whoever has deleted it", async () => {

@@ -5,7 +5,9 @@
 import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/client";
 import type { Command } from "commander";
 import { type CommandContext, volumePath } from "./command-context.js";
+import { asOfFrom } from "./commands/point.js";
 import { CliError, failureOf } from "./failure.js";
+import { inCommandWords } from "./field-words.js";
 import { shownName } from "./names.js";
 import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
@@ -38,8 +40,8 @@ const FOR_DIRECTORY: Readonly<Record<string, Advice>> = {
   rollback: (output, path) => `${output.proposal`restore ${path} --as-of TIME`} brings a directory back.`,
   undelete: (output, path) =>
     `${output.proposal`ls ${path} --deleted`} lists what is gone from it, and \`safefile restore\` brings it back.`,
-  restore: (output, path, isTarget) =>
-    isTarget ? into(output, path, true) : "A directory goes back to a point: give --as-of or --snapshot.",
+  restore: (_, __, isTarget) =>
+    isTarget ? "Name the new file with --to." : "A directory goes back to a point: give --as-of or --snapshot.",
   pin: keep,
   unpin: (output, path) => `${output.proposal`snapshot list ${path}`} shows what keeps states of it.`,
   purge: () => "Add -r for the files below it.",
@@ -60,9 +62,9 @@ export async function withRealCause(error: unknown, context: CommandContext, com
   const isAboutOne = Object.hasOwn(FOR_DIRECTORY, command.name()) && !command.opts().recursive;
   const look = hasMetLink(error) ? linkCauseOf : isAboutOne && causeOf;
   const cause = look ? await look(error, looking, command).catch(() => undefined) : undefined;
-  if (cause === undefined) return error;
-  const message = `${cause.sentence} Nothing was changed.`;
-  const failure = { ...failureOf(error, context.address), message, advice: cause.advice };
+  const message = cause ? `${cause.sentence} Nothing was changed.` : inCommandWords(error, command);
+  if (message === undefined) return error;
+  const failure = { ...failureOf(error, context.address), message, ...(cause && { advice: cause.advice }) };
   return new CliError(message, failure.exitCode, { cause: error, failure });
 }
 
@@ -85,6 +87,7 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
   const path = metadata.path ?? operand("path", "paths", "source");
   const wantsRevision =
     reason === "BACKUP_VERSION" ||
+    (reason === "PATH_NOT_FOUND" && command.name() === "restore" && !asOfFrom(command.opts())) ||
     (reason === "ARGUMENT_INVALID" && /\bhas no (content|revisions)\b/.test(metadata.problem ?? "")) ||
     (reason === "PRECONDITION_FAILED" && metadata.condition === "if_revision");
   const isObstacle =
@@ -97,7 +100,8 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
   if (!file) {
     if (await wasDirectory(context, path))
       return { sentence: `${path} was a directory.`, advice: `${output.proposal`restore ${path}`} brings it back.` };
-    if (reason !== "BACKUP_VERSION" || (await hasRevisions(context, path, signal))) return undefined;
+    if (!["BACKUP_VERSION", "PATH_NOT_FOUND"].includes(reason ?? "") || (await hasRevisions(context, path, signal)))
+      return undefined;
     const advice = "Check the path. What other programs delete can come back only if it was captured before.";
     return { sentence: `Nothing is at ${path}, and it has no history.`, advice };
   }

@@ -9,6 +9,7 @@ import { type RestoreFlags, restoreAt } from "./restore.js";
 import type { RevisionName } from "./revision-name.js";
 import { undelete } from "./revisions.js";
 import { msOf } from "./shown.js";
+import { releaseOf } from "./sync/releases.js";
 
 type Flags = RestoreFlags & { readonly revision?: RevisionName };
 
@@ -25,6 +26,8 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
     const details = [`${output.proposal`log ${path}`} lists its changes.`];
     const isDirectory = live.type === FileType.DIRECTORY;
     if (isDirectory) details.push(`${output.proposal`ls ${path} --deleted`} lists what is gone from it.`);
+    if (releaseOf(path, live))
+      details.push(`${output.proposal`releases ${path} --back`} switches to the release before.`);
     const ways = `${isDirectory ? "" : "--revision, "}--as-of, --as-of-operation or --snapshot`;
     const sentence = `${shownName(path || ".")} exists. Give the point to go back to with ${ways}.`;
     throw new CliError(sentence, EXIT.usage, { details });

@@ -6,6 +6,7 @@
 import { posix } from "node:path";
 import { SafefileError } from "@safefile/client";
 import type { Command, OptionValues } from "commander";
+import { unspelled } from "#services/model/spelling.js";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type HostPlace, hostEntry, placesOf, ServedVolume } from "./host-volume.js";
@@ -46,6 +47,9 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
 
 const FROM_ROOT = "Paths count from the root of the volume";
 
+/** A slash at the end says that something goes into the directory. */
+const inVolume = (path: string, typed: string): string => (path === "" || typed.endsWith("/") ? `${path}/` : path);
+
 /** The paths of one command line. */
 export class TypedPaths {
   /** What to add if nothing is found at a path. */
@@ -74,6 +78,9 @@ export class TypedPaths {
       given[at] = argument.variadic ? meant : meant[0];
       command.args.splice(at, meant.length, ...meant);
     }
+    // Without a path, these take something away from the whole volume.
+    if (["prune", "unschedule"].includes(command.name()) && !given[0] && this.context.output.isAttended)
+      await this.meantBy(".");
     for (const option of command.options.filter(({ flags }) => flags.endsWith("<path>"))) {
       const typed: string | undefined = command.getOptionValue(option.attributeName());
       if (typed !== undefined) command.setOptionValue(option.attributeName(), await this.meantBy(typed));
@@ -94,11 +101,28 @@ export class TypedPaths {
     const isOfHost = /^(\/|\.\.(\/|$))/.test(typed);
     const directory = typed.startsWith("/") ? "/" : this.workingDirectory();
     if (directory === undefined || typed === "/") return typed;
-    const places = placesOf(posix.resolve(directory, typed));
-    if (places.length > 0 && isOfHost) return await hostPathMeant(this.context, this.volume, typed, places);
-    if (places.length > 0) await this.checkRelative(typed, directory, places);
-    else if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
+    const places = placesOf(posix.resolve(directory, unspelled(typed)));
+    const [place] = places;
+    if (place && isOfHost) return await hostPathMeant(this.context, this.volume, typed, places);
+    if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
+    if (!place || place.root === directory || typed.split("/").includes("..")) return typed;
+    if (await this.leadsOnlyInto(place, typed, directory)) return inVolume(place.path, typed);
+    await this.checkRelative(typed, directory, places);
     return typed;
+  }
+
+  /** Whether a path such as `data/a`, typed beside the volume `data`, names a file that way, and none from the root. */
+  private async leadsOnlyInto(place: HostPlace, typed: string, directory: string): Promise<boolean> {
+    const { volume } = this;
+    if (`${directory}/`.startsWith(`${place.entrance}/`) || (place.path === "" && this.changes)) return false;
+    const [first = ""] = volumePath(typed).split("/");
+    if ((await volume.among([place])) !== place || (await volume.hasOrHad(first))) return false;
+    return place.path === "" || (await volume.hasOrHad(place.path));
+  }
+
+  private get changes(): boolean {
+    const [name, flags] = [this.command.name(), this.command.opts()];
+    return !flags.dryRun && Object.hasOwn(CHANGES, name) && Boolean(CHANGES[name]!(flags));
   }
 
   private workingDirectory(): string | undefined {
@@ -110,13 +134,10 @@ export class TypedPaths {
   }
 
   private async checkRelative(typed: string, directory: string, places: readonly HostPlace[]): Promise<void> {
-    const { context, command } = this;
+    const { context, command, changes } = this;
     const { output } = context;
     const path = volumePath(typed);
     const { root, path: here } = places[0]!;
-    if (here === path || typed.split("/").includes("..")) return;
-    const flags = command.opts();
-    const changes = !flags.dryRun && Object.hasOwn(CHANGES, command.name()) && CHANGES[command.name()]!(flags);
     const other = shellWord(here || "/");
     const hint = `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${other}`;
     const [first = ""] = typed.split("/");
@@ -131,9 +152,13 @@ export class TypedPaths {
     if (served !== "unknown" && served !== places[0]) return;
     this.hasSaid = true;
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
-    const sentence = `${shownName(typed)} means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
+    const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
     const advice = `${FROM_ROOT}: write ${other} for the latter, or ${shellWord(`/${path}`)} for the former.`;
-    if (!isAsked && !(changes && path === "")) return output.doubt(path, `${sentence}. ${advice}`);
+    // For these, `./` is only the directory that gets one entry.
+    const isInto =
+      ["mv", "cp", "ln"].includes(command.name()) || (command.name() === "put" && !command.opts().recursive);
+    if (!isAsked && !(changes && path === "" && !isInto)) return output.doubt(path, `this ${meaning}. ${advice}`);
+    const sentence = `${shownName(typed)} ${meaning}`;
     if (isAsked && (await agrees(context, `${sentence}. Type yes to go on with ${what}:`))) return;
     throw new CliError(`${sentence}. Nothing was changed.`, EXIT.usage, { details: [advice] });
   }
@@ -149,7 +174,7 @@ export class TypedPaths {
 
 /** The path of the volume for an absolute path, which may be one of the host. */
 export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
-  const places = typed.startsWith("/") ? placesOf(posix.resolve(typed)) : [];
+  const places = typed.startsWith("/") ? placesOf(posix.resolve(unspelled(typed))) : [];
   return places.length > 0 ? await hostPathMeant(context, volume, typed, places) : typed;
 }
 
@@ -170,7 +195,7 @@ async function hostPathMeant(
     if (isServed) context.output.doubt(volumePath(typed), note);
     return typed;
   }
-  if (isServed) return path === "" || typed.endsWith("/") ? `${path}/` : path;
+  if (isServed) return inVolume(path, typed);
   const why =
     served === "unknown"
       ? "and the replica is too old to tell whether it serves that one"

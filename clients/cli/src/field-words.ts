@@ -1,0 +1,48 @@
+/** The service names a wrong value by its field in the request. A person knows it by its option or argument. */
+import type { SafefileError } from "@safefile/client";
+import type { Command } from "commander";
+
+/** The fields whose option or argument has another name. The first one that a command has counts. */
+const WORDS: Readonly<Record<string, readonly string[]>> = {
+  as_of_time: ["--as-of"],
+  as_of_snapshot: ["--snapshot"],
+  time: ["--as-of", "--from"],
+  snapshot: ["--snapshot", "--from"],
+  operation: ["--as-of-operation", "--from"],
+  operation_id: ["--operation", "--as-of-operation"],
+  restore_id: ["--restore"],
+  since_time: ["--since"],
+  start_time: ["--since"],
+  end_time: ["--until"],
+  target_path: ["--to", "target"],
+  target_name: ["name"],
+  overwrite_policy: ["--overwrite"],
+  labels: ["--label"],
+  anchors: ["--anchor"],
+  lifetime: ["--expires"],
+  interval: ["--every"],
+  context_lines: ["--unified"],
+  update_time: ["--mtime"],
+};
+
+function wordFor(field: string, { options, registeredArguments }: Command): string | undefined {
+  const name = field.replace(/\[.*?\]/g, "").replace(/^.*\./, "");
+  const candidates = Object.hasOwn(WORDS, name) ? WORDS[name]! : [`--${name.replaceAll("_", "-")}`, name];
+  const found = candidates.find(
+    (word) => options.some(({ long }) => long === word) || registeredArguments.some((each) => each.name() === word),
+  );
+  return found && (found.startsWith("--") ? found : `The ${found}`);
+}
+
+/** The message of a refused field in the words of the command line. Undefined for any other error. */
+export function inCommandWords({ reason, message, metadata }: SafefileError, command: Command): string | undefined {
+  const { field = "", problem } = metadata;
+  const word = wordFor(field, command);
+  if (reason === "PATH_INVALID" && message.startsWith(`The path in ${field} `))
+    return message.replace(
+      `The path in ${field}`,
+      word?.startsWith("--") ? `The path of ${word}` : (word ?? "The path"),
+    );
+  if (reason !== "ARGUMENT_INVALID" || !word || !message.startsWith(`${field} ${problem}. `)) return undefined;
+  return `${word} ${problem}. Nothing was changed.`;
+}
