@@ -79,7 +79,12 @@ export const CALLS = {
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
   plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 900, ...unbounded },
   imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...unbounded },
-  exports: { what: "an export", unit: "entry", unitBytes: 600, ...unbounded },
+  exports: {
+    what: "an export, also for `get -r`",
+    unit: "entry, and 8 more for each of the first 1,024",
+    unitBytes: 600,
+    ...unbounded,
+  },
   usage: { what: "the answer of `du`", unit: "row", unitBytes: 300, ...refused },
   purges: { what: "a purge", unit: "revision", unitBytes: 400, ...unbounded },
 } as const satisfies Record<string, WorkKind>;

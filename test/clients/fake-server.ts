@@ -248,6 +248,9 @@ function handlers(fake: FakeServer): Record<string, Handler> {
     CopyFile: unplanted,
     ExecuteTransaction: unplanted,
     WriteFiles: unplanted,
+    ExportTree() {
+      throw fault(grpc.status.UNIMPLEMENTED, "NOT_IMPLEMENTED", "the fake exports only what is planted");
+    },
     RollbackFile(call, reply) {
       const { path, options, revision } = call.request as RollbackFileRequest;
       const stored = fake.files.get(path)?.[Number(revision) - 1];
@@ -262,7 +265,7 @@ function handlers(fake: FakeServer): Record<string, Handler> {
 
 const CHUNK_BYTES = 64 * 1024;
 
-function send(call: Call, header: object, bytes: Buffer, offset: number, limit: number): void {
+export function send(call: Call, header: object, bytes: Buffer, offset: number, limit: number): void {
   const end = limit === 0 ? bytes.length : Math.min(bytes.length, offset + limit);
   const part = bytes.subarray(offset, end);
   call.write({

@@ -1,4 +1,5 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
+import { WINDOW } from "../../history/store/window.js";
 import { eachOf } from "../../model/each.js";
 import {
   byText,
@@ -25,6 +26,8 @@ import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
 
 const PARALLEL = 16;
+/** An entry of the window counts so many times more, for its record and for contents that are read ahead. */
+const WINDOW_WEIGHT = 8;
 const READ_BY_ALL = 0o444;
 
 export interface ExportRequest {
@@ -103,7 +106,7 @@ export class ExportPlan {
       }
       if (sources.length + missing.length > ENTRIES_MAX)
         throw new LimitExceededError({ field: "path", limit: `${ENTRIES_MAX} files and directories in one archive` });
-      this.request.onSize?.(sources.length + missing.length);
+      this.request.onSize?.(sources.length + missing.length + WINDOW_WEIGHT * Math.min(sources.length, WINDOW));
     }
     await forEachInSlices(await sortedByInSlices(missing, ({ path }) => path), (each) => this.leaveOut(each));
     return sources;

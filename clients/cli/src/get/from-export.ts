@@ -18,7 +18,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
     output.pointNote(download.pointNote);
     return (await new Unpacking(copy, download).run()) && download.warnings.length === 0;
   } catch (error) {
-    if (signal.aborted || error instanceof SafefileError || error instanceof NoExportError) return false;
+    if (error instanceof SafefileError || error instanceof NoExportError) return false;
     throw error;
   } finally {
     download?.cancel();

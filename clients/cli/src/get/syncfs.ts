@@ -1,7 +1,7 @@
 /** Node has no syncfs(2). The program `sync` of coreutils and BusyBox has. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { open } from "node:fs/promises";
+import { access, constants, open } from "node:fs/promises";
 import { onDisk } from "../names.js";
 
 /** Flushes the file system of `directory`. Rejects with the reason that the program gives. */
@@ -19,9 +19,9 @@ export async function syncfs(directory: string): Promise<void> {
   }
 }
 
-/** Tries it on a file system that has nothing to flush. */
-export const hasSyncfs = (): Promise<boolean> =>
-  syncfs("/proc").then(
+/** Whether `syncfs` can flush `directory`. It tries the program on a file system that has nothing to flush. */
+export const canSyncfs = (directory: string): Promise<boolean> =>
+  Promise.all([access(onDisk(directory), constants.R_OK), syncfs("/proc")]).then(
     () => true,
     () => false,
   );

@@ -13,7 +13,7 @@ import { fromExport } from "./from-export.js";
 import { fromListing } from "./from-listing.js";
 import { LocalNames, OWNER } from "./local-names.js";
 import { Report } from "./report.js";
-import { hasSyncfs } from "./syncfs.js";
+import { canSyncfs } from "./syncfs.js";
 
 export interface TreeOptions extends PointFlags, ExcludeFlags {
   readonly parallel: number;
@@ -33,12 +33,13 @@ export async function getTree(
   const { links = false, keepTimes = false } = options;
   const view = viewOf(context, options);
   const patterns = await patternsOf(options, signal);
-  const [top, canFlush, isPlain] = await Promise.all([topOf(view, from), hasSyncfs(), hasNoDoubts(context, options)]);
+  const [top, isPlain] = await Promise.all([topOf(view, from), hasNoDoubts(context, options)]);
   // A new directory gets the mode of the tree, less the umask. A person who names one that exists has chosen its rights.
   const isDirectory = top?.type === FileType.DIRECTORY;
   await mkdir(onDisk(path.dirname(local)), { recursive: true });
   const isNew =
     (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? top.mode | OWNER : 0o777 })) !== undefined;
+  // Spelled as the parents of its entries are. With ".." behind a link, that is another directory than the new one.
   const root = path.dirname(path.join(local, "entry"));
   const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
   const report = new Report(context, from, links);
@@ -51,7 +52,7 @@ export async function getTree(
     isExcluded,
     links,
     keepTimes,
-    hasSyncfs: canFlush,
+    hasSyncfs: await canSyncfs(root),
     signal,
   });
   try {
