@@ -14,6 +14,25 @@ export class Serial {
   }
 }
 
+/** Runs up to `free` pieces of work at a time, in the order of arrival. */
+export class Semaphore {
+  private readonly waiting: (() => void)[] = [];
+
+  constructor(private free: number) {}
+
+  async run<T>(work: () => Promise<T>): Promise<T> {
+    if (this.free > 0) this.free -= 1;
+    else await new Promise<void>((resolve) => this.waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      const next = this.waiting.shift();
+      if (next) next();
+      else this.free += 1;
+    }
+  }
+}
+
 /** Gives each caller a run of `work` that begins after its call. All who call during one run share the next. */
 export function coalesced<T>(work: () => Promise<T>): () => Promise<T> {
   const serial = new Serial();

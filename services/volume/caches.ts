@@ -1,8 +1,9 @@
 import { dirname } from "node:path";
 import { release } from "./handle.js";
-import { askForFile, askServer, OPEN_PLAIN } from "./native.js";
+import { askForFile, askServer, OPEN_PLAIN, statxAtServer } from "./native.js";
 import { fsync, pool } from "./pool.js";
-import { codeOf } from "./volume.js";
+import { statAt } from "./survey.js";
+import { codeOf, type Stat } from "./volume.js";
 
 /** Types of file systems in statfs(2). */
 const FUSE = 0x65735546;
@@ -39,11 +40,26 @@ export class Caches {
     if (this.followDirectories) await (path === "" ? askFor(root) : this.refresh(root, path));
   }
 
-  /** Before a look at a name of the service. */
-  async beforeStat(name: string): Promise<void> {
+  /** Before a look at a name of the service. `isSibling` says that a name in the same directory has just been asked for. */
+  async beforeStat(name: string, isSibling = false): Promise<void> {
     if (!this.followDirectories) return;
-    await askFor(dirname(name));
+    if (!isSibling) await askFor(dirname(name));
     await askServer(name);
+  }
+
+  /** The attributes that the server has now for a file that is open for reading. Undefined after any failure. */
+  async statOpen(fd: number): Promise<Stat | undefined> {
+    // As in `askForAttributes`.
+    if (
+      this.holdsSizes &&
+      !(await fsync(fd).then(
+        () => true,
+        () => false,
+      ))
+    )
+      return undefined;
+    const found = await statxAtServer(fd);
+    return found && statAt(found, 0);
   }
 
   /** Opens a name of the service, which another host may have made since this one saw it missing. */

@@ -1,7 +1,7 @@
 import { baseNameOf, type FilePath } from "../model/path.js";
 import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
-import type { LiveName } from "./volume.js";
+import type { LiveName, Name } from "./volume.js";
 
 /** A live name of the real file system, with the descriptor of its directory. */
 export class HeldName implements LiveName {
@@ -14,6 +14,10 @@ export class HeldName implements LiveName {
     readonly directory: number,
   ) {
     this.at = `/proc/self/fd/${directory}/${baseNameOf(path)}`;
+  }
+
+  beside(path: FilePath): Name & Pick<LiveName, "path"> {
+    return { path, at: `/proc/self/fd/${this.directory}/${baseNameOf(path)}` };
   }
 
   /** The lane has closed the directory. */

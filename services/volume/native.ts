@@ -185,6 +185,13 @@ export function askServer(path: string): Promise<boolean> {
   );
 }
 
+/** As `askServer`, for an open file. Returns its struct statx. */
+export function statxAtServer(fd: number): Promise<DataView | undefined> {
+  const found = Buffer.allocUnsafeSlow(STATX_BYTES);
+  const answerOf = (result: number) => (result === 0 ? new DataView(found.buffer) : undefined);
+  return inPool(statx, [fd, "", STATX_FLAGS | ASK_SERVER, STATX_MASK, found], answerOf);
+}
+
 /** An extended attribute that no file has, so that no cache can answer for it. */
 const NO_XATTR = "user.safefile.none";
 
@@ -277,6 +284,13 @@ export async function readXattrs(path: string, prefix: string, bytesMax: number)
   }
   return found;
 }
+
+/** Whether what is at `path` certainly has no extended attribute with one of these prefixes. A symlink is not followed. */
+export const lacksXattrs = (path: string, prefixes: readonly string[]): Promise<boolean> =>
+  xattr(llistxattr, [cString(path)], XATTR_BYTES).then(
+    (list) => prefixes.every((prefix) => !list.includes(prefix)),
+    (error: unknown) => ["ENOTSUP", "EOPNOTSUPP"].includes(codeOf(error) ?? ""),
+  );
 
 /** The value of one small extended attribute; a symlink is not followed. Throws ENODATA when there is none. */
 export const readXattr = (path: string, name: string): Promise<Buffer> =>

@@ -16,11 +16,11 @@ import { judge, type VolumeKind } from "./kind.js";
 import { Lifts } from "./lifts.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { readEntries } from "./live-entries.js";
-import { CREATE, syncFileSystem } from "./native.js";
+import { CREATE, lacksXattrs, syncFileSystem } from "./native.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { copyFile, fsync, NOTHING } from "./pool.js";
-import { giveRights, readAcl, setRights } from "./rights.js";
+import { ACL, giveRights, readAcl, setRights } from "./rights.js";
 import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
@@ -42,6 +42,7 @@ import {
   type Space,
   type Stat,
   type Surveyed,
+  USER,
   unless,
   type Verdicts,
   type Volume,
@@ -290,9 +291,13 @@ export class PosixVolume implements Volume {
     return this.directories.change(() => this.calls.rmdir(name.at), [name]);
   }
 
-  async stat(name: Name): Promise<Stat | undefined> {
-    await this.caches?.beforeStat(name.at);
+  async stat(name: Name, isSibling?: boolean): Promise<Stat | undefined> {
+    await this.caches?.beforeStat(name.at, isSibling);
     return await unless(NOTHING, this.calls.lstat(name.at)).catch(namingLive(name));
+  }
+
+  async statOpen(_live: LiveName, file: Handle): Promise<Stat | undefined> {
+    return file instanceof PosixHandle ? await this.caches?.statOpen(file.fd) : undefined;
   }
 
   async isThere(name: Name): Promise<boolean> {
@@ -328,12 +333,8 @@ export class PosixVolume implements Volume {
     // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
     // is of a plain file (I12).
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
-    try {
-      const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
-      await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags);
-    } finally {
-      await release(this.calls, from);
-    }
+    const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
+    await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
     // The copy has the mode of its source, by which another user may let all but the owner read.
     const opened = await unless(["EACCES"], this.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
@@ -344,6 +345,10 @@ export class PosixVolume implements Volume {
 
   async xattrs(name: Name): Promise<Xattrs> {
     return (await this.calls.isBare(name.at)) ? {} : await xattrsAt(name.at).catch(namingLive(name));
+  }
+
+  isBare(name: Name): Promise<boolean> {
+    return this.caches ? lacksXattrs(name.at, [USER, ACL]) : this.calls.isBare(name.at);
   }
 
   async acl(name: Name): Promise<Uint8Array> {

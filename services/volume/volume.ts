@@ -15,6 +15,8 @@ export interface Name {
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
 export interface LiveName extends Name, AsyncDisposable {
   readonly path: FilePath;
+  /** Another name in the same directory. It is valid as long as this one. */
+  beside(path: FilePath): Name & Pick<LiveName, "path">;
 }
 
 /**
@@ -246,8 +248,10 @@ export interface Volume {
   /** With permission bits `mode`, or for the service alone. */
   makeDirectory(name: Name, mode?: number): Promise<void>;
   removeDirectory(name: Name): Promise<void>;
-  /** Undefined when there is nothing of that name. */
-  stat(name: Name): Promise<Stat | undefined>;
+  /** Undefined when there is nothing of that name. `isSibling` spares a trip: `stat` has just seen a name beside it. */
+  stat(name: Name, isSibling?: boolean): Promise<Stat | undefined>;
+  /** On a network volume: the attributes that the server has now for a file that is open for reading, if it tells them. */
+  statOpen?(live: LiveName, file: Handle): Promise<Stat | undefined>;
   /**
    * Whether a single-use name is in its directory. Unlike `stat`, this never finds a name that another host has taken
    * away: the cache of a network file system may show its file for a while.
@@ -261,6 +265,8 @@ export interface Volume {
   copyDurably(source: Name, target: Name): Promise<void>;
   /** The extended attributes of a plain file whose names start with "user."; none where the file system has none. */
   xattrs(name: Name): Promise<Xattrs>;
+  /** True if one call shows that `xattrs` and `acl` would find nothing. */
+  isBare?(name: Name): Promise<boolean>;
   /** The access ACL of a file; NO_ACL where its permission bits say all of it. */
   acl(name: Name): Promise<Uint8Array>;
   /** Owner and ACLs of a live directory ("" is the root); undefined when it is not there. Throws as `locate` does. */

@@ -41,6 +41,9 @@ class HeldName implements LiveName, FakeName {
     this.at = path;
     this.parts = [baseNameOf(path)];
   }
+  beside(path: FilePath): HeldName {
+    return new HeldName(path, this.from);
+  }
   async [Symbol.asyncDispose](): Promise<void> {}
 }
 

@@ -1,6 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import { byText, setInSlices, sortedInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
+import { Semaphore } from "../../model/serial.js";
 import { threadVolumes } from "../thread.js";
 import type { Stat, Volume } from "../volume.js";
 import {
@@ -19,8 +20,8 @@ import {
 import { inTheWay, readSteadily } from "./steady-read.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
-/** Calls of one job that wait for the server at once. Writers share the pool with them. */
-const PARALLEL = 4;
+/** The entries of all jobs for which a scanner waits at once. Each has one call under way; writers get the rest of the pool. */
+const PARALLEL = 16;
 
 export function scannerOf(volume: Volume): Scanner {
   const local = threadVolumes.get(volume);
@@ -29,12 +30,14 @@ export function scannerOf(volume: Volume): Scanner {
 
 /** Scans by the single calls of a volume, which know how to get past the caches of a network file system. */
 export class CallScanner implements Scanner {
+  private readonly places = new Semaphore(PARALLEL);
+
   constructor(private readonly volume: Volume) {}
 
   async list(directory: string): Promise<Listed | Missing | Obstacle> {
     const { volume } = this;
     try {
-      const entries = await volume.listLive(directory as FilePath);
+      const entries = await this.places.run(() => volume.listLive(directory as FilePath));
       const keys = await setInSlices(entries, ({ name }) => [Buffer.from(name).toString("latin1")]);
       const names = await sortedInSlices([...keys], byText);
       const stats = await this.stats(directory, names.slice(0, STATS_MAX));
@@ -45,32 +48,40 @@ export class CallScanner implements Scanner {
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {
-    const stats: (Stat | undefined)[] = [];
-    await eachOf(names, PARALLEL, async (name, at) => {
-      stats[at] = await this.stat(`${directory && `${directory}/`}${textOf(name)}` as FilePath).catch(() => undefined);
+    const { volume, places } = this;
+    const [first, ...others] = names.map((name) => `${directory && `${directory}/`}${textOf(name)}` as FilePath);
+    await using live = first ? await places.run(() => volume.locate(first)).catch(() => undefined) : undefined;
+    if (!live) return names.map(() => undefined);
+    // Unlike `peek`, `stat` asks the server of an NFS volume.
+    const stats = [await places.run(() => volume.stat(live)).catch(() => undefined)];
+    await eachOf(others, PARALLEL, async (path, at) => {
+      stats[at + 1] = await places.run(() => volume.stat(live.beside(path), true)).catch(() => undefined);
     });
     return stats;
-  }
-
-  /** Unlike `peek`, `stat` asks the server of an NFS volume. */
-  private async stat(path: FilePath): Promise<Stat | undefined> {
-    await using live = await this.volume.locate(path);
-    return await this.volume.stat(live);
   }
 
   async look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]> {
     const looked: Looked[] = [];
     await eachOf(wanted, PARALLEL, async (each, at) => {
-      let bytes: Buffer | undefined;
-      const reads = (sizeBytes: number): boolean => {
-        const isRead = isWanted(each, sizeBytes);
-        bytes = isRead && sizeBytes <= each.bytesMax ? Buffer.allocUnsafeSlow(sizeBytes) : undefined;
-        return isRead;
-      };
-      const sink = (chunk: Uint8Array, position: number): void => bytes?.set(chunk, position);
-      const found = await readSteadily(this.volume, each.path, { reads, sink, settledNs, refreshes: each.hasHistory });
-      looked[at] = found.is === "entry" && found.sha256 ? { ...found, bytes } : found;
+      looked[at] = await this.places.run(() => this.lookAt(each, settledNs));
     });
     return looked;
+  }
+
+  private async lookAt(wanted: Wanted, settledNs: bigint): Promise<Looked> {
+    let bytes: Buffer | undefined;
+    const reads = (sizeBytes: number): boolean => {
+      const isRead = isWanted(wanted, sizeBytes);
+      bytes = isRead && sizeBytes <= wanted.bytesMax ? Buffer.allocUnsafeSlow(sizeBytes) : undefined;
+      return isRead;
+    };
+    const sink = (chunk: Uint8Array, position: number): void => bytes?.set(chunk, position);
+    const found = await readSteadily(this.volume, wanted.path, {
+      reads,
+      sink,
+      settledNs,
+      refreshes: wanted.hasHistory,
+    });
+    return found.is === "entry" && found.sha256 ? { ...found, bytes } : found;
   }
 }

@@ -20,7 +20,7 @@ import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { threadVolumes } from "../thread.js";
-import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
+import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume, type Xattrs } from "../volume.js";
 import {
   type Entry,
   hasGrown,
@@ -66,6 +66,10 @@ async function statAnew(volume: Volume, live: LiveName): Promise<Stat | undefine
   return await volume.stat(live);
 }
 
+async function attributesOf(volume: Volume, live: LiveName): Promise<[Xattrs, Uint8Array]> {
+  return (await volume.isBare?.(live)) ? [{}, NO_ACL] : await allOf([volume.xattrs(live), volume.acl(live)]);
+}
+
 /** A file or link that another program put at a path. */
 export interface Outside {
   readonly content: Content;
@@ -102,7 +106,7 @@ export async function readAnyway(
       if (target) return { content: linkContent(target, owner), mtimeNs };
       if (!isLast) continue;
     }
-    const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+    const [xattrs, acl] = await attributesOf(volume, live);
     const bytes = (await readSmall(volume, live, stat, keeping)) ?? (await keeping.large(read));
     const content = { ...bytes, mode, owner, xattrs, acl, ...(keeping.isExact && hardLinkOf(stat)) };
     const after = await statAnew(volume, live);
@@ -175,24 +179,27 @@ async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Re
 
 async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Entry | undefined> {
   const { sink, signal, takesUnsteady } = reading;
-  const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+  const [xattrs, acl] = await attributesOf(volume, live);
   const entry: Entry = { is: "entry", stat, xattrs, acl };
   const isYoung = stat.ctimeNs >= reading.settledNs;
   await using file = await open(volume, live, isYoung);
   const opened = await file.stat();
   if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
   if (!reading.reads(stat.sizeBytes)) return entry;
-  const mayCount = async () => isUnchangedOrGrown(stat, await statAnew(volume, live));
-  const { sha256, sizeBytes } = await digestOf(
-    file,
-    stat.sizeBytes,
-    { sink, signal },
-    takesUnsteady ? undefined : mayCount,
-  );
-  const after = await statAnew(volume, live);
+  // The open file answers without a trip for each directory on the way. To rename or replace it sets its change time, too.
+  const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
+  const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
+  // On a network volume it costs a trip, and no write of so few bytes outlasts the youth of its file.
+  const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
+  const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
+    if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);
+    return await digestOf(file, sizeBytes, { sink: to, signal }, goesOn);
+  };
+  const { sha256, sizeBytes } = await digest(stat.sizeBytes, sink, takesUnsteady ? undefined : mayCount);
+  const after = await statNow();
   let isSteady = sizeBytes === stat.sizeBytes && isUnchangedOrGrown(stat, after);
   if (isSteady && (isYoung || hasGrown(stat, after)))
-    isSteady = (await digestOf(file, sizeBytes, { signal }, mayCount)).sha256.equals(sha256) && (await mayCount());
+    isSteady = (await digest(sizeBytes, undefined, mayCount)).sha256.equals(sha256) && (await mayCount());
   if (isSteady) return { ...entry, sha256 };
   return takesUnsteady
     ? { ...entry, stat: { ...stat, sizeBytes, specialBits: 0 }, sha256, isUnsteady: true }
@@ -213,7 +220,6 @@ async function digestOf(
   { sink, signal }: Pick<Reading, "sink" | "signal">,
   goesOn: (() => Promise<boolean>) | undefined,
 ) {
-  if (file instanceof PosixHandle) await awaitWrites(file.fd);
   const digest = createHash("sha256");
   const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, sizeBytes));
   for (let position = 0; ; ) {

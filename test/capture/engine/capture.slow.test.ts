@@ -161,7 +161,7 @@ test("a capture leaves no trace on live entries, and reads a file only until its
 
   const opened: string[] = [];
   const other = await world.core({
-    tamper: { xattrs: (real, name) => real.xattrs(name).finally(() => opened.push(path.basename(name.at))) },
+    tamper: { isBare: (real, name) => real.isBare!(name).finally(() => opened.push(path.basename(name.at))) },
   });
   const generation = await other.journals.packed.refresh();
   assert.deepEqual(await capture(other), []);

@@ -14,7 +14,12 @@ import { all, bytesOf, capture, headOf, plant, settle, statusOf } from "./scene.
 /** Only single calls can be watched. Each look behind the caches comes before or after a read. */
 const between = (act: () => void) => ({
   config: { volumeKind: "network" as const, baseSettleMs: 0, reserveBytes: 2 * 1024 * 1024 },
-  tamper: { refresh: async () => act() } satisfies Tamper,
+  tamper: {
+    statOpen(real, live, file) {
+      act();
+      return real.statOpen!(live, file);
+    },
+  } satisfies Tamper,
 });
 
 /** The revisions of a path, oldest first, with their marks. */

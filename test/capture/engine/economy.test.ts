@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
-import { World } from "../../support/core.js";
+import { type Tamper, World } from "../../support/core.js";
 import { capture, historyOf, plant, settle, statusOf } from "./scene.js";
 
 test("a capture takes what its estimate has found, and records no state that the service has replaced since", async (t) => {
@@ -20,4 +20,29 @@ test("a capture takes what its estimate has found, and records no state that the
   assert.deepEqual({ added, changed, deleted, unchanged }, { added: 1, changed: 1, deleted: 1, unchanged: 2 });
   assert.deepEqual(await historyOf(core, "raced"), ["EXTERNAL 1", "EXTERNAL 22", "WRITE own"]);
   assert.deepEqual(await statusOf(core), ["new late"], "there was no second walk");
+});
+
+test("on a network volume, a capture asks for no directory once for each of its files", async (t) => {
+  const world = await World.start(t);
+  const files = Array.from({ length: 60 }, (_, at) => [`a/b/c/${at}`, `${at}`]);
+  plant(world.root, Object.fromEntries(files));
+  let [calls, underWay, underWayMax] = [0, 0, 0];
+  const counted = <T>(call: Promise<T>): Promise<T> => {
+    calls += 1;
+    return call;
+  };
+  const tamper: Tamper = {
+    locate: (real, path) => counted(real.locate(path)),
+    refresh: (real, path) => counted(real.refresh(path)),
+    xattrs: (real, name) => counted(real.xattrs(name)),
+    acl: (real, name) => counted(real.acl(name)),
+    find(real, path) {
+      underWayMax = Math.max(underWayMax, ++underWay);
+      return real.find(path).finally(() => (underWay -= 1));
+    },
+  };
+  const core = await world.core({ tamper, config: { volumeKind: "network", baseSettleMs: 0 } });
+  assert.equal((await capture(core)).length, files.length + 3);
+  assert(calls < files.length / 4, `${calls} calls`);
+  assert.equal(underWayMax, 16);
 });

@@ -17,7 +17,7 @@ function atPack(act: () => Promise<unknown>): Tamper & { readonly reads: string[
   const reads: string[] = [];
   return {
     reads,
-    acl: (real, name) => real.acl(name).finally(() => reads.push(path.basename(name.at))),
+    isBare: (real, name) => real.isBare!(name).finally(() => reads.push(path.basename(name.at))),
     createWith: async (real, name, ...rest) => {
       if (name.at.endsWith(".capture")) await act();
       await real.createWith(name, ...rest);
