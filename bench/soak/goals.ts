@@ -1,10 +1,11 @@
-/** What a run must show besides right answers: bounded memory, and quick snapshots. */
+/** What a run must show besides right answers: bounded memory, quick snapshots, and little traffic to the mirror. */
 import { loadConfig } from "../../services/config/config.js";
 import { budgetBytesOf } from "../../services/memory/governor.js";
 import { type Kill, type Usage, WARM_UP_MS, warmMsOf } from "./recording.js";
 
 const GROWTH_MB_MAX = 10;
 const SNAPSHOT_MS_MAX = 5_000;
+const SENT_FACTOR_MAX = 3;
 
 const DEFAULTS = loadConfig({});
 /** So long after a kill, the others still wait for the dead replica. They look for it with each heartbeat. */
@@ -64,6 +65,16 @@ export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Go
     what: `no snapshot over ${SNAPSHOT_MS_MAX / 1_000} s, unless it meets a kill or the ${DYING_MS / 1_000} s after one`,
     found: `${slow} of ${alone.length} took longer, and the longest ${longest(alone)}; ${met.length} met a kill, and took up to ${longest(met)}`,
     isMet: alone.length === 0 ? undefined : slow === 0,
+  };
+}
+
+/** The load compresses well. test/mirror/traffic.ts has one that does not. */
+export function mirrorGoal(sentBytes: number, writtenBytes: number): Goal {
+  const mib = (sizeBytes: number): string => `${(sizeBytes / 2 ** 20).toFixed(1)} MiB`;
+  return {
+    what: `the mirror gets at most ${SENT_FACTOR_MAX} times the bytes written`,
+    found: `${mib(sentBytes)} sent for ${mib(writtenBytes)} written: ${(sentBytes / writtenBytes).toFixed(2)} times`,
+    isMet: sentBytes <= SENT_FACTOR_MAX * writtenBytes,
   };
 }
 

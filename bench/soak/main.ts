@@ -14,12 +14,12 @@ import { Cluster } from "./cluster.js";
 import { Crew } from "./crew.js";
 import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
-import { budgetGoal, growthGoal, snapshotGoal } from "./goals.js";
+import { budgetGoal, growthGoal, mirrorGoal, snapshotGoal } from "./goals.js";
 import { KINDS } from "./meter.js";
 import { Protection } from "./protection.js";
 import { READING_MS, Recording } from "./recording.js";
 import { figureNameOf, sectionOf } from "./section.js";
-import { settingsFrom, workersOf } from "./settings.js";
+import { settingsFrom, showsGrowth, workersOf } from "./settings.js";
 import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
@@ -87,15 +87,17 @@ async function run(cluster: Cluster): Promise<void> {
     fromMs: fromMs - startMs,
     toMs: toMs - startMs,
   }));
+  const { drill, outsider } = protection;
   const goals = [
     budgetGoal(await cluster.highestMb()),
     growthGoal(recording.usages),
     ...(snapshots ? [snapshotGoal(snapshots, recording.kills)] : []),
+    ...(drill ? [mirrorGoal(drill.sentBytes, recording.writtenBytes + (outsider?.writtenBytes ?? 0))] : []),
   ];
   await publish(await sectionOf(settings, recording, judged, watcher, protection, volume, goals));
   const missed = goals.filter(({ isMet }) => isMet === false);
   if (missed.length > 0) throw new Error(missed.map(({ what, found }) => `missed: ${what}; ${found}`).join("\n"));
-  if (hasRetention && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))
+  if (showsGrowth(settings) && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))
     throw new Error("the store has grown in spite of its retention");
 }
 

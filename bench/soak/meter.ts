@@ -13,6 +13,8 @@ export interface Reading {
   readonly outcomes: ReadonlyMap<string, number>;
   /** How often callers got each error, by reason. */
   readonly errors: ReadonlyMap<string, number>;
+  /** The contents that committed changes have brought. */
+  readonly writtenBytes: number;
 }
 
 /** Counts the calls of the workers in one process. */
@@ -20,6 +22,7 @@ export class Meter {
   private latencies = new Map<Kind, Latencies>();
   private outcomes = new Map<string, number>();
   private errors = new Map<string, number>();
+  private writtenBytes = 0;
 
   took(kind: Kind, ms: number): void {
     const seen = this.latencies.get(kind) ?? new Latencies();
@@ -31,18 +34,23 @@ export class Meter {
     increment(this.outcomes, `${operation}, ${outcome}`);
   }
 
+  wrote(sizeBytes: number): void {
+    this.writtenBytes += sizeBytes;
+  }
+
   failed(reason: string): void {
     increment(this.errors, reason);
   }
 
   /** Returns everything counted since the last time. */
   take(): Reading {
-    const { outcomes, errors } = this;
+    const { outcomes, errors, writtenBytes } = this;
     const latencies = new Map([...this.latencies].map(([kind, seen]) => [kind, seen.packed()]));
     this.latencies = new Map();
     this.outcomes = new Map();
     this.errors = new Map();
-    return { latencies, outcomes, errors };
+    this.writtenBytes = 0;
+    return { latencies, outcomes, errors, writtenBytes };
   }
 }
 

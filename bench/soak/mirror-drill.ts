@@ -1,4 +1,6 @@
 import { execFile } from "node:child_process";
+import { globSync, statSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { durationMs } from "@bufbuild/protobuf/wkt";
@@ -16,6 +18,9 @@ export class MirrorDrill {
   /** What the verification has read. */
   states = 0;
   sizeBytes = 0;
+  /** All that has arrived in the mirror, also what has expired since. A replica's own count ends with each kill. */
+  sentBytes = 0;
+  private arrived = new Set<string>();
 
   constructor(
     private readonly url: string,
@@ -29,11 +34,26 @@ export class MirrorDrill {
     );
     if (refused) throw Violation.at(MIRROR, "it takes the history of its volume", problem);
     this.lagMsMax = Math.max(this.lagMsMax, lag ? durationMs(lag) : 0);
+    this.count();
+  }
+
+  /** Each file stays for `mirrorKeepMs`, which is longer than the time between two looks. */
+  private count(): void {
+    const [directory, before] = [fileURLToPath(this.url), this.arrived];
+    this.arrived = new Set();
+    for (const key of globSync("{manifests,packs,objects,audit}/**", { cwd: directory })) {
+      const stat = statSync(join(directory, key), { throwIfNoEntry: false });
+      if (!stat?.isFile()) continue;
+      const put = `${key} ${stat.mtimeMs}`;
+      this.arrived.add(put);
+      if (!before.has(put)) this.sentBytes += stat.size;
+    }
   }
 
   /** Waits until the mirror has caught up, reads all its states back, and rebuilds the newest in `directory`. */
   async rebuild(directory: string): Promise<void> {
     await this.patience.call(MIRROR, (client, signal) => client.waitForMirror({ signal }));
+    this.count();
     await this.patience.call(MIRROR, async (client, signal) => {
       for await (const { event } of client.verifyMirror({ allStates: true, dryRun: true, signal })) {
         if (event.case === "finding") throw Violation.at(event.value.key, "a sound mirror", event.value.message);

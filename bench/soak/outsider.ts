@@ -43,6 +43,7 @@ export class Outsider {
   changes = 0;
   captures = 0;
   takeovers = 0;
+  writtenBytes = 0;
   /** Entries that a capture left out because they were locked or kept changing. */
   leftOut = 0;
   private readonly files = Array.from(
@@ -100,6 +101,7 @@ export class Outsider {
       await rename(draft, live);
       file.content = Content.of(piece);
     }
+    if (file.content) this.writtenBytes += piece.length;
     file.revision += 1;
     file.fold.add(dueOf(file));
   }

@@ -29,6 +29,8 @@ type Answered = Promise<readonly (Revision | undefined)[]>;
 /** Changes the paths of one worker, and compares each answer with what is known about them. */
 export class Owner {
   private changes = 0;
+  /** Those of the pieces for the next change. */
+  private pieceBytes = 0;
 
   constructor(
     private readonly worker: string,
@@ -95,6 +97,7 @@ export class Owner {
       const condition = this.condition(account);
       const draw = this.dice.below(4);
       if (draw === 0 && content) {
+        this.pieceBytes -= piece.length;
         steps.remove(path, condition);
         effects.set(account, nothing);
       } else if (draw === 1) {
@@ -122,6 +125,7 @@ export class Owner {
   }
 
   private piece(sizeBytes: number, suffix = ""): Buffer {
+    this.pieceBytes += Math.floor(sizeBytes);
     return contentOf(`${this.worker}.${this.changes + 1}${suffix}`, Math.floor(sizeBytes));
   }
 
@@ -141,6 +145,8 @@ export class Owner {
     const change = new Change(`${this.worker}.${this.changes}`, effects);
     const answer = await this.caller.change(change.id, kind, call);
     this.meter.ended(operation, answer.outcome);
+    if (answer.outcome === "COMMITTED") this.meter.wrote(this.pieceBytes);
+    this.pieceBytes = 0;
     if (answer.outcome === "COMMITTED") {
       for (const revision of answer.result) if (revision) await this.enter(toldBy(revision), change);
       return;

@@ -42,8 +42,10 @@ export class Recording {
   readonly all = byKind();
   /** One for each reading, of all processes together. */
   readonly windows: ByKind[] = [];
+  writtenBytes = 0;
 
-  hear({ latencies, outcomes, errors }: Reading, at: number): void {
+  hear({ latencies, outcomes, errors, writtenBytes }: Reading, at: number): void {
+    this.writtenBytes += writtenBytes;
     for (let missing = this.windows.length; missing <= at; missing++) this.windows.push(byKind());
     for (const [kind, packed] of latencies) {
       this.windows[at]?.[kind].merge(packed);

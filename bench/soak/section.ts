@@ -7,7 +7,7 @@ import { type Goal, goalTable } from "./goals.js";
 import { KINDS } from "./meter.js";
 import type { Protection } from "./protection.js";
 import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN, warmMsOf } from "./recording.js";
-import { environmentOf, hasProtection, type Settings, workersOf } from "./settings.js";
+import { environmentOf, hasProtection, type Settings, showsGrowth, workersOf } from "./settings.js";
 import { growthOf, growthTable } from "./store-size.js";
 import type { Judged } from "./verdict.js";
 import type { Watcher } from "./watcher.js";
@@ -85,8 +85,7 @@ export async function sectionOf(
     ...(hasRetention
       ? [
           `With RETENTION_MINUTES=${retentionMs / MINUTE_MS}, ${number(judged.removed)} of the revisions were removed, none too early; the watch had reported them.`,
-          "",
-          ...growthTable(growthOf(usages, retentionMs)),
+          ...(showsGrowth(settings) ? ["", ...growthTable(growthOf(usages, retentionMs))] : []),
         ]
       : []),
     ...(hasProtection(settings) ? ["", ...protectionLines(settings, protection, judged)] : []),

@@ -21,8 +21,8 @@ export function settingsFrom(env: NodeJS.ProcessEnv): Settings {
   const killSeconds = positive("KILL_SECONDS", KILL_SECONDS, 60);
   const seed = positive("SEED", SEED, 1 + Math.floor(Math.random() * 1_000_000));
   const retention = positive("RETENTION_MINUTES", RETENTION_MINUTES, Number.POSITIVE_INFINITY);
-  if (Number.isFinite(retention) && (retention < 1 || minutes < 4 * retention))
-    throw new RangeError("RETENTION_MINUTES must be at least 1, and at most a quarter of MINUTES");
+  if (Number.isFinite(retention) && (retention < 1 || minutes < 3 * retention))
+    throw new RangeError("RETENTION_MINUTES must be at least 1, and at most a third of MINUTES");
   const callsPerSecond = positive("RATE", RATE, Number.POSITIVE_INFINITY);
   const periodMs = (name: string): number => {
     const seconds = positive(name, env[name], Number.POSITIVE_INFINITY);
@@ -37,6 +37,9 @@ export function settingsFrom(env: NodeJS.ProcessEnv): Settings {
     mirrorMs: periodMs("MIRROR_SECONDS"),
   };
 }
+
+/** In a shorter run, snapshots still make the store grow after the first retention period. */
+export const showsGrowth = ({ minutes, retentionMs }: Settings): boolean => minutes * 60_000 >= 4 * retentionMs;
 
 export const hasProtection = ({ captureMs, snapshotMs, mirrorMs }: Settings): boolean =>
   [captureMs, snapshotMs, mirrorMs].some(Number.isFinite);

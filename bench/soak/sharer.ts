@@ -153,6 +153,7 @@ export class Sharer {
     this.book.note(shared.path, `COMMITTED ${describe(told)}`);
     if (told.id !== id) throw Violation.at(shared.path, `${id} was asked for`, describe(told));
     shared.enter(told);
+    this.meter.wrote(operation === "log" ? LOG_PIECE_BYTES : COUNTER_BYTES);
     return told;
   }
 
