@@ -1,4 +1,5 @@
 import { isClosed } from "../history/coordination/members.js";
+import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { eachOf } from "../model/each.js";
 import { incarnationOfChain } from "../monitoring/audit/segment.js";
@@ -6,7 +7,7 @@ import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
 import { holds } from "./reader.js";
 import { sealed } from "./sealed.js";
-import { filesOf } from "./state.js";
+import { filesOf, ownerOf } from "./state.js";
 
 const DAY_MS = 24 * 3_600_000;
 /** The names that a shipper gives. Any other file in the mirror stays. */
@@ -32,8 +33,11 @@ export class Expiry {
     await store.removeDrafts(time.nowMs - DAY_MS, signal);
   }
 
-  /** Keeps the state that counted at `sinceMs`, and all later ones. So a state expires by the time of its successor. */
-  async removeStates(sinceMs: number, signal: AbortSignal): Promise<Expired> {
+  /**
+   * Keeps the state that counted at `sinceMs`, and all later ones. So a state expires by the time of its successor.
+   * With `present`, which no round may be behind, it also removes what failed rounds have sent and the volume has replaced.
+   */
+  async removeStates(sinceMs: number, signal: AbortSignal, present?: Manifest): Promise<Expired> {
     const { reader, store, sealer } = this.dependencies;
     const names = await reader.names(signal);
     const at = names.findIndex(({ timeMs, isPartial }) => timeMs <= sinceMs && !isPartial);
@@ -50,8 +54,11 @@ export class Expiry {
     // A file enters only the manifest after the generation in its name. So no later state can name one of these.
     // But a repair may have brought an old pack back.
     const needed = new Set([oldest, newest].flatMap(filesOf).map(({ key }) => key));
+    const { generation } = present ?? oldest.manifest;
+    const coming = new Set([...(present?.packs ?? []), ...(present?.heads ?? [])].map(({ name }) => name));
     const files = [...inventory].filter(
-      ([key]) => OWN_FILE.test(key) && numberOf(key.split("/")[1]!) < oldest.manifest.generation && !needed.has(key),
+      ([key]) =>
+        OWN_FILE.test(key) && numberOf(ownerOf(key)) < generation && !needed.has(key) && !coming.has(ownerOf(key)),
     );
     await eachOf(files, PARALLEL, ([key]) => store.remove(key, signal));
     return {

@@ -1,12 +1,14 @@
 import { hash } from "node:crypto";
 import { once } from "node:events";
 import { DrainingError } from "../errors/index.js";
+import type { Manifest } from "../history/manifest/manifest.js";
 import type { PackKey } from "../history/packs/keys.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { abandoning } from "../model/waiting.js";
 import { isLivingRival, isOnDuty } from "../scheduler/duty.js";
 import { currentTask, type Task } from "../scheduler/task.js";
 import { waitFor } from "../scheduler/waits.js";
+import { isFull } from "../volume/spending.js";
 import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependencies.js";
 import { type Note, NoteFile } from "./duty.js";
 import { type Expired, Expiry, NOTHING_EXPIRED } from "./expiry.js";
@@ -23,6 +25,8 @@ const HOUR_MS = 3_600_000;
 const RETRY_MS = 1_000;
 /** Another replica, which may have a better way to the mirror, tries after this many times `mirrorMs` of failures. */
 const HANDOVER_FACTOR = 3;
+/** On a full mirror, the state may arrive at the second attempt, and the audit trail when the one before it has gone. */
+const PRUNE_ATTEMPTS_MAX = 3;
 
 export interface MirrorListener extends DependencyReport {
   /** A damaged or missing file of the volume is back from the mirror. */
@@ -163,24 +167,31 @@ export class Mirror {
 
   /** Ships the present state, and removes all earlier ones at once. */
   async prune(signal: AbortSignal): Promise<Expired> {
+    const { archive, store } = this.dependencies;
     const beganMs = Date.now();
-    const remove = async (): Promise<Expired> => {
-      const expired = await this.expiry.removeStates(Number.POSITIVE_INFINITY, signal);
-      await this.dependencies.store.removeDrafts(beganMs, signal);
-      return expired;
+    let total = NOTHING_EXPIRED;
+    const remove = async (present?: Manifest): Promise<void> => {
+      const { states, files, sizeBytes } = await this.expiry.removeStates(Number.POSITIVE_INFINITY, signal, present);
+      await store.removeDrafts(beganMs, signal);
+      total = { states: total.states + states, files: total.files + files, sizeBytes: total.sizeBytes + sizeBytes };
     };
-    let first: Expired = NOTHING_EXPIRED;
-    await this.wait(signal).catch(async (error: unknown) => {
-      if (!(error instanceof MirrorStoreError)) throw error;
-      // A full mirror takes the present state only after earlier ones have gone.
-      await this.shipper.lineage.newest(undefined, signal);
-      first = await remove();
-      await this.wait(signal).catch((again: unknown) => {
-        throw again instanceof MirrorStoreError ? this.unpruned(again) : again;
-      });
-    });
-    const { states, files, sizeBytes } = await remove();
-    return { states: first.states + states, files: first.files + files, sizeBytes: first.sizeBytes + sizeBytes };
+    for (let attempt = 1; ; attempt++)
+      try {
+        await this.wait(signal);
+        break;
+      } catch (error) {
+        if (!(error instanceof MirrorStoreError) && !isFull(error)) throw error;
+        if (attempt === PRUNE_ATTEMPTS_MAX) throw this.unpruned(error as Error);
+        // A full mirror takes the present state only after all else has gone.
+        await this.shipper.lineage.newest(undefined, signal);
+        const { manifest } = await archive.manifests.durable();
+        // No round may still ship an earlier manifest.
+        await abandoning(this.rounds, signal);
+        await remove(manifest);
+        await store.keepSpare?.(0, signal);
+      }
+    await remove();
+    return total;
   }
 
   /** Reads the mirror back, and unless it is a dry run sends again what is damaged there. */
@@ -200,7 +211,12 @@ export class Mirror {
   }
 
   /** The last whole state must stay until the next has arrived, also at the price of what was purged (I22). */
-  private unpruned(error: MirrorStoreError): MirrorStoreError {
+  private unpruned(error: Error): MirrorStoreError {
+    if (!(error instanceof MirrorStoreError)) {
+      const why =
+        "the volume is too full to pack its latest changes, also with its reserve. The earlier states are gone, but the last whole one stays, with all that was purged since. Make room on the volume, and prune again";
+      return new MirrorStoreError(this.url, "cleaned", why, error);
+    }
     const mebibytes = Math.max(1, Math.ceil(this.shipper.pendingBytes / 2 ** 20));
     const why = `${error.why.replace(/\.$/, "")}. Its last whole state stays, with all that was purged since: nothing else could rebuild the volume. The next state needs about ${mebibytes} MiB beside it. If the mirror is full, free that much and prune again; or set a new mirrorUrl, and delete this mirror after \`safefile mirror wait\``;
     return new MirrorStoreError(this.url, "cleaned", why, error);

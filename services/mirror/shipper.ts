@@ -20,11 +20,15 @@ import {
   type LooseObject,
   type MirrorFile,
   nameState,
+  ownerOf,
   type State,
 } from "./state.js";
 
 /** How often a round begins again because compaction has replaced a file. What has arrived stays. */
 const ATTEMPTS_MAX = 10;
+/** The room for a state, its head tables and pieces of the audit trail. */
+const SPARE_BYTES_MIN = 1024 * 1024;
+const SPARE_BYTES_MAX = 64 * SPARE_BYTES_MIN;
 
 /** The newest state has arrived, but a rebuild could not read all its files. */
 export class MirrorIncompleteError extends Error {
@@ -99,6 +103,7 @@ export class Shipper {
     if (state?.lost.length) throw new MirrorIncompleteError(state.lost, "lost");
     const archived = state ? this.holdings.archivedOf(state) : [];
     if (archived.length > 0) throw new MirrorIncompleteError(archived, "archived");
+    await this.keepSpare(shipment.manifest, signal);
     return shipment.timeMs;
   }
 
@@ -108,6 +113,13 @@ export class Shipper {
     const own = this.counted(readOwn(volume, sealer.keys, file), onSent);
     await store.put(file.key, file.isObject ? sealed(sealer, file.key, own) : own, signal);
     await this.holdings.arrived(file.key, signal);
+  }
+
+  /** Holds back the room for one pack that a purge has written anew. A mirror that has none is still whole. */
+  private async keepSpare({ packs }: Manifest, signal: AbortSignal): Promise<void> {
+    const largestBytes = packs.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), 0);
+    const sizeBytes = Math.min(SPARE_BYTES_MAX, largestBytes + SPARE_BYTES_MIN);
+    await this.dependencies.store.keepSpare?.(sizeBytes, signal).catch(() => undefined);
   }
 
   private async *counted(chunks: AsyncIterable<Uint8Array>, onSent: (sizeBytes: number) => void) {
@@ -230,11 +242,10 @@ export class Shipper {
     this.lost.add(key);
   }
 
-  /** Whether the present manifest still needs the file. The key of an object begins with the name of its pack. */
+  /** Whether the present manifest still needs the file. */
   private async counts(key: string): Promise<boolean> {
     const { packs, heads = [] } = (await this.dependencies.archive.manifests.current()).manifest;
-    const owner = key.split(/[/-]/)[1];
-    return [...packs, ...heads].some(({ name }) => name === owner);
+    return [...packs, ...heads].some(({ name }) => name === ownerOf(key));
   }
 
   /** `unread` has the keys of damaged packs, whose objects are not known. */

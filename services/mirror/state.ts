@@ -82,6 +82,9 @@ export const fileOfObject = ({ pack, name, sizeBytes, sha256 }: LooseObject): Mi
   place: objectNameOf(name),
 });
 
+/** The name of the pack or head table that a key belongs to. The key of an object begins with that of its pack. */
+export const ownerOf = (key: string): string => key.split(/[/-]/)[1] ?? "";
+
 export const filesOf = ({ manifest, objects }: Pick<State, "manifest" | "objects">): MirrorFile[] => [
   ...[...manifest.packs, ...(manifest.heads ?? [])].map(fileOfPack),
   ...objects.map(fileOfObject),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import test from "node:test";
+import { VolumeFullError } from "../../services/errors/index.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import type { FilePath } from "../../services/model/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
@@ -101,5 +102,37 @@ test("a prune without room for the pack that a purge has rewritten says what sta
   await one.history.purge({ path: "a" as FilePath, revision: 1, isRecursive: false, dryRun: false });
   one.seen.before = (call) => (call.startsWith("put") ? Promise.reject(full()) : undefined);
   await assert.rejects(one.mirror.prune(NEVER), /no space.* stays, with all that was purged.* about 1 MiB.* mirrorUrl/);
+  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+});
+
+test("a prune removes the packs with which failed rounds have filled the mirror", async (t) => {
+  const scene = await Scene.start(t);
+  const one = await scene.member();
+  await one.write("a", "1");
+  await one.ship();
+  const secret = randomBytes(2000);
+  one.seen.before = (call) => (call.startsWith("put manifests") ? Promise.reject(full()) : undefined);
+  for (const content of [secret, "3"]) await one.write("a", content);
+  await assert.rejects(one.ship(), /no space/);
+  await one.history.purge({ path: "a" as FilePath, revision: 2, isRecursive: false, dryRun: false });
+  const isFull = (): boolean => scene.bytes().includes(secret);
+  one.seen.before = (call) => (call.startsWith("put") && isFull() ? Promise.reject(full()) : undefined);
+  assert(isFull());
+  await one.mirror.prune(NEVER);
+  assert(!isFull());
+  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@3=3"]);
+});
+
+test("a prune removes the earlier states even if a full volume cannot make the next one", async (t) => {
+  const scene = await Scene.start(t);
+  const one = await scene.member();
+  for (const content of ["1", "2"]) {
+    await one.write("a", content);
+    await one.ship();
+  }
+  await one.write("a", "3");
+  t.mock.method(one.history, "pack", () => Promise.reject(new VolumeFullError(undefined)));
+  await assert.rejects(one.mirror.prune(NEVER), /volume is too full.* earlier states are gone/);
+  assert.equal(scene.files("manifests/*").length, 1);
   assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
 });

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import type { Stats } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import path from "node:path";
@@ -14,6 +15,7 @@ import {
 } from "./store.js";
 
 const DRAFTS = "drafts";
+const SPARE = "spare";
 const CHUNK_BYTES = 1024 * 1024;
 /** Flushes come this often, so that none takes long. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
@@ -114,6 +116,22 @@ export class DirectoryStore implements MirrorStore {
     for await (const { key } of this.list(DRAFTS, signal)) {
       const name = path.basename(key);
       if (isValid(name) && decodeTime(name) < beforeMs) await this.remove(key, signal);
+    }
+  }
+
+  async keepSpare(sizeBytes: number, signal?: AbortSignal): Promise<void> {
+    if (sizeBytes === 0) return await this.remove(SPARE, signal);
+    const call = this.calls("written", signal);
+    let heldBytes = (await this.stat(SPARE, signal))?.sizeBytes ?? 0;
+    if (heldBytes >= sizeBytes) return;
+    const handle = await call(() => open(this.at(SPARE), "a", 0o600));
+    try {
+      // A file system that compresses would keep no room for zeros.
+      for (; heldBytes < sizeBytes; heldBytes += CHUNK_BYTES)
+        await call(() => handle.writeFile(randomBytes(CHUNK_BYTES)));
+    } finally {
+      // A file that is open keeps its room.
+      await call(() => handle.close()).catch(() => release(handle));
     }
   }
 

@@ -41,6 +41,8 @@ export interface MirrorStore extends MirrorSource {
   remove(key: string, signal?: AbortSignal): Promise<void>;
   /** Removes what is left of unfinished puts that began before that time. */
   removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void>;
+  /** Holds back at least so much room, where other files could take it. 0 frees it. */
+  keepSpare?(sizeBytes: number, signal?: AbortSignal): Promise<void>;
   close(): void;
 }
 
