@@ -22,6 +22,8 @@ export interface HistoryLimits {
   readonly incarnationDeadMs: number;
   readonly heartbeatMs: number;
   readonly inlineBytesMax: number;
+  readonly mirrorUrl?: string | undefined;
+  readonly mirrorKeepMs?: number;
 }
 
 /** What has come of asking the mirror for a pack. "sound" says that the volume's copy needs no repair. */

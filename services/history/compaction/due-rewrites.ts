@@ -2,10 +2,11 @@ import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
 import type { RetentionPlan } from "../retention/plan.js";
 import { hasExpired } from "../writers/new-pack.js";
-import { mergesOf } from "./merges.js";
+import { mergesOf, thriftyMergesOf } from "./merges.js";
 import { keptBytesOf, type Run } from "./steps.js";
+import { Thrift } from "./thrift.js";
 
-/** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
+/** Without a mirror, a pack is written anew when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
 
@@ -16,12 +17,18 @@ export class DueRewrites {
     private readonly run: Run & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
   ) {}
 
+  /** Undefined if the run may copy freely. */
+  get thrift(): Thrift | undefined {
+    return this.run.steps.isTight ? undefined : Thrift.of(this.dependencies.limits, this.run.nowMs);
+  }
+
   /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */
   async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
     const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
-    const sets = mergesOf(packs.filter(isTended), isEager, await steps.mergeBytesMax());
+    const [tended, bytesMax] = [packs.filter(isTended), await steps.mergeBytesMax()];
+    const sets = this.thrift && !isEager ? thriftyMergesOf(tended, bytesMax) : mergesOf(tended, isEager, bytesMax);
     const merged = new Set(sets.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
@@ -39,8 +46,10 @@ export class DueRewrites {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;
     if (await steps.mayGather([pack])) return true;
-    if (pack.requestMs > 0 && hasExpired(pack.requestMs, nowMs, this.dependencies)) return true;
+    const { thrift } = this;
+    if (pack.requestMs > 0 && hasExpired(pack.requestMs, thrift?.overdueMs ?? nowMs, this.dependencies)) return true;
     if (!expired) return false;
+    if (thrift) return thrift.pays([pack], () => expired) || pack.writtenMs < thrift.overdueMs;
     const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));
     return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < nowMs;
   }

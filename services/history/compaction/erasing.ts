@@ -17,6 +17,7 @@ import { OvertakenError } from "../writers/new-pack.js";
 import { Forgetting, type Lapse, type Needs } from "./forgetting.js";
 import { rewrite } from "./rewrite.js";
 import { noRoomFor, type Run } from "./steps.js";
+import type { Thrift } from "./thrift.js";
 
 /** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
 const OFFERED_MAX = 20_000;
@@ -47,17 +48,17 @@ export class Erasing {
   ) {}
 
   /** Forgets the deleted paths of `tree` whose time is over. With `packs`, only those whose deletion lies in these. */
-  async forgetLapsed(tree: string, packs?: readonly ListedPack[]): Promise<void> {
+  async forgetLapsed(tree: string, packs?: readonly ListedPack[], thrift?: Thrift): Promise<void> {
     const lapse: Lapse = (manifest) => lapseOf(manifest, this.run.nowMs);
     const hasLapsed = lapse(await this.run.manifest());
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
       if (!hasLapsed(head) || (await livesOn(this.dependencies, head)) || heads.push(head) < SORTED_MAX) continue;
-      await this.forget(heads, lapse);
+      await this.forget(heads, lapse, needsDeleted, thrift);
       heads = [];
     }
-    await this.forget(heads, lapse);
+    await this.forget(heads, lapse, needsDeleted, thrift);
   }
 
   private async *deletedIn(packs: readonly ListedPack[]): AsyncGenerator<HeadEntry> {
@@ -75,7 +76,7 @@ export class Erasing {
   }
 
   /** Forgets those of these paths that are cold, and that `lapse` still lets go. */
-  async forget(heads: readonly HeadEntry[], lapse: Lapse, needs: Needs = needsDeleted): Promise<void> {
+  async forget(heads: readonly HeadEntry[], lapse: Lapse, needs: Needs = needsDeleted, thrift?: Thrift): Promise<void> {
     const { run } = this;
     const failures: unknown[] = [];
     const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
@@ -83,7 +84,7 @@ export class Erasing {
       await run.withRetries(() =>
         run.steps.run(async () => {
           const offered = queue.slice(0, run.steps.isTight ? OFFERED_TIGHT_MAX : OFFERED_MAX);
-          queue.splice(0, offered.length, ...(await this.forgetSome(offered, lapse, needs, failures)));
+          queue.splice(0, offered.length, ...(await this.forgetSome(offered, lapse, needs, failures, thrift)));
         }),
       );
     if (failures.length > 0) throw failures[0];
@@ -95,6 +96,7 @@ export class Erasing {
     lapse: Lapse,
     needs: Needs,
     failures: unknown[],
+    thrift: Thrift | undefined,
   ): Promise<FilePath[]> {
     const { dependencies, run } = this;
     const { steps, damaged } = run;
@@ -104,12 +106,14 @@ export class Erasing {
     const cold = await offer.coldPaths();
     const manifest = await run.manifest();
     const forgetting = new Forgetting(dependencies, run, lapse, needs);
-    const work = async (): Promise<number> => {
+    const work = async (): Promise<number | undefined> => {
       await forgetting.choose(manifest, cold, damaged);
+      if (thrift && !forgetting.isDue(manifest, thrift)) return undefined;
       return await forgetting.swap(manifest, offer, () => run.removeSources());
     };
     try {
       const bytesFreed = await run.under(manifest, work());
+      if (bytesFreed === undefined) return forgetting.postponed;
       run.bytesFreed += bytesFreed;
       run.removed.addPaths(forgetting.changes);
     } catch (error) {

@@ -3,16 +3,19 @@ import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Offer } from "../coordination/offer.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { memberOf } from "../loans/borrowers.js";
+import { lapseOf as lapseAt } from "../manifest/deleted.js";
 import type { Reign } from "../manifest/keeping.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { addTo, type Tallies } from "../retention/plan.js";
 import { type Expired, packedPath, tenuresOf } from "../retention/retention.js";
 import { NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
 import { discard, newTable, publish, rowsOf } from "../writers/new-table.js";
 import { copyInto, handOver, storedBytesOf } from "./rewrite.js";
 import { nameIn } from "./rewrite-draft.js";
 import type { Run } from "./steps.js";
+import type { Thrift } from "./thrift.js";
 
 /** Says by a manifest whether the deleted path of a head may go. */
 export type Lapse = (manifest: Manifest) => (head: HeadEntry) => boolean;
@@ -67,6 +70,14 @@ export class Forgetting {
       for (const change of changes) this.changes.push(change);
       this.heads.push(head);
     }
+  }
+
+  /** Whether the chosen paths are worth the copying of their packs, or one of them has waited long enough. */
+  isDue(manifest: Manifest, thrift: Thrift): boolean {
+    const going: Tallies = new Map();
+    for (const change of this.changes) addTo(going, change, 0);
+    const packs = manifest.packs.filter(({ name }) => this.sources.has(name));
+    return thrift.pays(packs, ({ name }) => going.get(name)) || this.heads.some(lapseAt(manifest, thrift.overdueMs));
   }
 
   /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */

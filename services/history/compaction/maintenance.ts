@@ -203,7 +203,7 @@ export class Maintenance {
       if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
     // Without room there was no visit, and so there are no estimates.
-    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due);
+    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due, this.due.thrift);
     return (await this.manifest()).generation !== generation;
   }
 
@@ -265,15 +265,16 @@ export class Maintenance {
       lending.has(each)
         ? { changes: 0, sizeBytes: 0, atMs: nowMs }
         : { changes: 1, sizeBytes: each.sizeBytes, atMs: nowMs };
-    const expired = isTight ? all.filter((each) => !lending.has(each)) : all;
-    const deferred = isTight ? sumOf([...lending].map(tallyOf)) : undefined;
+    const keepsLenders = isTight || (!isEager && this.due.thrift?.keepsLenders(set, heirs));
+    const expired = keepsLenders ? all.filter((each) => !lending.has(each)) : all;
+    const deferred = keepsLenders ? sumOf([...lending].map(tallyOf)) : undefined;
     const [pack, another] = set as [ListedPack, ListedPack?];
     const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact)))
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
     const begun = [...waiting, ...set];
-    for (const heir of isTight ? [] : this.successors.latestOf(heirs))
+    for (const heir of keepsLenders ? [] : this.successors.latestOf(heirs))
       if (plan?.tallyOf(heir) && !this.successors.latest(begun).some(({ name }) => name === heir.name))
         await this.replace(await this.manifest(), [heir], plan, true, begun);
     const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.successors.latest(set)];

@@ -8,30 +8,51 @@ const SIZE_BYTES_MAX = 2 * 1024 ** 3;
 /** So many packs of about one size are merged. Each byte is then copied once for each power of this number. */
 const FAN_IN = 4;
 const SMALL_BYTES = 256 * 1024;
+const GAIN = 16;
+/** Beside a mirror, a pack is merged no more once fewer of its kind than this would fit together. */
+const LAST_FAN_IN = 8;
 
 const tierOf = ({ sizeBytes }: ListedPack): number =>
   Math.ceil(Math.log(Math.max(1, sizeBytes / SMALL_BYTES)) / Math.log(FAN_IN));
 
+const entriesOf = ({ changes, receipts }: ListedPack): number => Math.max(changes, receipts);
+const bytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;
+
 /** The sets of packs that are due for merging; with `isEager`, all that fit together. */
 export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMax = Infinity): ListedPack[][] {
-  const sets: ListedPack[][] = [];
-  const entriesMax = isEager ? ENTRIES_MAX : DUE_ENTRIES_MAX;
-  for (const tier of Map.groupBy(packs, (pack) => (isEager ? 0 : tierOf(pack))).values()) {
-    if (!isEager && tier.length < FAN_IN) continue;
-    let entries = Number.POSITIVE_INFINITY;
-    let sizeBytes = 0;
-    for (const pack of tier.toSorted((left, right) => left.sizeBytes - right.sizeBytes)) {
-      const own = Math.max(pack.changes, pack.receipts);
-      const ownBytes = pack.sizeBytes + (pack.looseBytes ?? 0);
-      if (entries + own > entriesMax || sizeBytes + ownBytes > Math.min(SIZE_BYTES_MAX, bytesMax)) {
-        sets.push([]);
-        entries = 0;
-        sizeBytes = 0;
-      }
-      sets.at(-1)?.push(pack);
-      entries += own;
-      sizeBytes += ownBytes;
-    }
+  return [...Map.groupBy(packs, (pack) => (isEager ? 0 : tierOf(pack))).values()]
+    .filter((tier) => isEager || tier.length >= FAN_IN)
+    .flatMap((tier) => setsOf(tier, isEager ? ENTRIES_MAX : DUE_ENTRIES_MAX, bytesMax))
+    .filter((set) => set.length > 1);
+}
+
+/** The merges beside a mirror. Each puts its bytes into a pack that is GAIN times as large, or is their last one. */
+export function thriftyMergesOf(packs: readonly ListedPack[], bytesMax = Infinity): ListedPack[][] {
+  const isSmall = (pack: ListedPack): boolean =>
+    LAST_FAN_IN * entriesOf(pack) <= DUE_ENTRIES_MAX &&
+    LAST_FAN_IN * bytesOf(pack) <= Math.min(SIZE_BYTES_MAX, bytesMax);
+  const full = setsOf(packs.filter(isSmall), DUE_ENTRIES_MAX, bytesMax);
+  const rest = full.pop() ?? [];
+  let [count, sizeBytes] = [0, 0];
+  for (const [at, pack] of rest.entries()) {
+    sizeBytes += pack.sizeBytes;
+    if (sizeBytes >= GAIN * pack.sizeBytes) count = at + 1;
   }
-  return sets.filter((set) => set.length > 1);
+  return count > 0 ? [...full, rest.slice(0, count)] : full;
+}
+
+/** Sorts the packs by size, and fills one set after the other. */
+function setsOf(packs: readonly ListedPack[], entriesMax: number, bytesMax: number): ListedPack[][] {
+  const sets: ListedPack[][] = [];
+  let [entries, sizeBytes] = [Number.POSITIVE_INFINITY, 0];
+  for (const pack of packs.toSorted((left, right) => left.sizeBytes - right.sizeBytes)) {
+    if (entries + entriesOf(pack) > entriesMax || sizeBytes + bytesOf(pack) > Math.min(SIZE_BYTES_MAX, bytesMax)) {
+      sets.push([]);
+      [entries, sizeBytes] = [0, 0];
+    }
+    sets.at(-1)?.push(pack);
+    entries += entriesOf(pack);
+    sizeBytes += bytesOf(pack);
+  }
+  return sets;
 }
