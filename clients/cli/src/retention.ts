@@ -28,7 +28,7 @@ export async function retention(
   const wanted = policiesOf(path, options);
   const isChange = wanted.length > 0 || options.remove;
   if (wanted.length > 0 && options.remove) throw new CliError("give rules or --remove, not both", EXIT.usage);
-  if (isChange && !typed) throw new CliError("name the path of the policy; . is the whole volume", EXIT.usage);
+  if (isChange && !typed) throw new CliError("name the path of the policy; / is the whole volume", EXIT.usage);
   // After a mistyped path, the policy that was meant would go on removing revisions.
   if (options.remove && !(await client.getRetention({ signal })).some((policy) => policy.path === path)) {
     const advice = `${output.proposal`retention`} lists the policies`;

@@ -7,7 +7,7 @@ import { atPoint } from "./point.js";
 /** Adds the commands that write and read tar archives. */
 export function addArchives(program: Command, { connected, around }: Invocation): void {
   atPoint(program.command("export <path>"), around)
-    .description("write a file or directory, as it is or as it was, to stdout as a tar archive; . is the whole volume")
+    .description("write a file or directory, as it is or as it was, to stdout as a tar archive; / is the whole volume")
     .option("--include <glob>", "export only files that match; may be repeated", repeated)
     .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
     .addOption(excludeFrom())

@@ -102,7 +102,7 @@ function refuseEmptyOperands({ args, registeredArguments }: Command): void {
   const at = args.indexOf("");
   if (at < 0) return;
   const name = (registeredArguments[at] ?? registeredArguments.at(-1))?.name();
-  refuseEmpty(`The argument <${name}>`, name?.startsWith("path") ? "name a path; . is the whole volume" : undefined);
+  refuseEmpty(`The argument <${name}>`, name?.startsWith("path") ? "name a path; / is the whole volume" : undefined);
 }
 
 function refuseEmptyOptions(command: Command): void {

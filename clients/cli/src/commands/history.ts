@@ -45,7 +45,7 @@ export function addHistory(program: Command, { connected, around }: Invocation):
     .argument("<revision>", "`safefile log` shows which are pinned", parseRevisionName)
     .action(connected(unpin));
   withRules(program.command("retention [path]"))
-    .description("list the retention policies; with rules, replace the policy of a path (. is the whole volume)")
+    .description("list the retention policies; with rules, replace the policy of a path (/ is the whole volume)")
     .option("--remove", "remove the policy of the path, so that the one above it applies")
     .action(connected(retention));
   withRules(program.command("prune [path]"))

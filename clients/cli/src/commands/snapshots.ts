@@ -11,7 +11,7 @@ export function addSnapshots(program: Command, { connected, around }: Invocation
     .description("name the state of a tree, and keep it for --snapshot of restore, export and the reading commands");
   snapshot
     .command("create <path> <name>")
-    .description("capture a file or directory (. is the whole volume) and give its state a name; writers go on")
+    .description("capture a file or directory (/ is the whole volume) and give its state a name; writers go on")
     .option("--expires <when>", "delete the snapshot after 10min, 36h, 30d, 1y, or at a time", (text) =>
       parseLifetime(text, around.now()),
     )

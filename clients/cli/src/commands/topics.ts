@@ -2,8 +2,8 @@
 export const TOPICS: Readonly<Record<string, readonly string[]>> = {
   Paths: [
     "Paths count from the root of the volume: `team/a.txt` and `/team/a.txt` are the same file, and `/` or `.` is the whole volume.",
-    'A path of this host that lies in the volume means that file, if it is absolute or begins with `..`: `/mnt/shared/team/a.txt`, or `"$PWD"`. If the volume has its own `mnt/shared`, the path counts from the root, and the command says so.',
-    "So does a path that leads into the volume from beside it, as `shared/team/a.txt` in `/mnt`, if that file exists or has existed. No other path counts from the working directory. Where you may have meant that, a command that changes something asks on a terminal, and warns in a script. It refuses `.` in a script that runs in a subdirectory of the volume: write `/` for the whole volume.",
+    'A path of this host that lies in the volume means that file, if it is absolute or begins with `..`: `/mnt/shared/team/a.txt`, or `"$PWD"`. In `/mnt`, `shared/team/a.txt` works too, if that file exists or has existed. If the volume has its own `mnt/shared` or `shared`, the path counts from the root, and the command says so.',
+    "No other path counts from the working directory. Where you may have meant that, a command that changes something asks on a terminal, and warns in a script. A script that runs in a subdirectory of the volume may not change the whole volume by `.`: write `/`.",
   ],
   Times: [
     "A duration is `500ms`, `30s`, `10min`, `2h`, `1d`, `8w`, `1y`, `1h30min`, `1.5h` or `'2 hours'`. `10m` is minutes, too. The options that say how long history stays refuse it, because other backup programs read it as months.",
