@@ -70,6 +70,7 @@ type clientSettings struct {
 	fixedToken  bool
 	onRefused   func()
 	profile     *string
+	given       access
 	dial        []grpc.DialOption
 }
 
@@ -141,6 +142,9 @@ func New(address string, options ...ClientOption) (*Client, error) {
 	settings := clientSettingsOf(options)
 	if settings.profile != nil {
 		return nil, errors.New("safefile: New reads no profile: give WithProfile to FromEnvironment")
+	}
+	if settings.given.address != "" || settings.given.tokenFile != "" {
+		return nil, errors.New("safefile: only FromEnvironment takes WithAddress and WithTokenFile")
 	}
 	return connect(address, settings)
 }

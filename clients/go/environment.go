@@ -15,6 +15,16 @@ func WithProfile(name string) ClientOption {
 	return func(s *clientSettings) { s.profile = &name }
 }
 
+// WithAddress gives [FromEnvironment] an address as [New] takes it, as --address does for the command.
+func WithAddress(address string) ClientOption {
+	return func(s *clientSettings) { s.given.address = address }
+}
+
+// WithTokenFile gives [FromEnvironment] a file with the token, as --token-file does for the command.
+func WithTokenFile(file string) ClientOption {
+	return func(s *clientSettings) { s.given.tokenFile = file }
+}
+
 // FromEnvironment makes a client with the address and credentials that the command safefile would use. They come from
 // SAFEFILE_ADDRESS, SAFEFILE_PROFILE, SAFEFILE_TOKEN_FILE and ~/.config/safefile/config.yaml. Default: 127.0.0.1:7420.
 //
@@ -23,7 +33,7 @@ func WithProfile(name string) ClientOption {
 func FromEnvironment(options ...ClientOption) (*Client, error) {
 	settings := clientSettingsOf(options)
 	files, hasFiles := settings.credentials.(*fileCredentials)
-	var given access
+	given := settings.given
 	if hasFiles {
 		given.tls = files.files
 	}
@@ -72,9 +82,13 @@ func accessOf(found access, profile *string) (access, error) {
 	profiles := profilesOfUser()
 	if profile != nil {
 		named, err := profiles.named(*profile)
-		if found = found.filled(named); err != nil || found.address != "" {
+		if err != nil {
 			return found, err
 		}
+		found = found.filled(named)
+	}
+	if found.address != "" {
+		return found, nil
 	}
 	for _, name := range []string{"SAFEFILE_ADDRESS", "SAFEFILE_PROFILE", "SAFEFILE_TOKEN_FILE"} {
 		// Taken for unset, an empty variable would send the calls to another replica, or as another caller.

@@ -69,6 +69,16 @@ func TestAccessFollowsTheRulesOfTheCommand(t *testing.T) {
 	}
 }
 
+func TestAGivenAddressGetsNoCredentialsFromWeakerPlaces(t *testing.T) {
+	configure(t, configured, "TOKEN_FILE=t", "PROFILE=prod")
+	if got := must(accessOf(access{address: "x:1"}, nil)); !reflect.DeepEqual(got, access{address: "x:1"}) {
+		t.Errorf("%+v", got)
+	}
+	if _, err := New("script:1", WithTokenFile("t")); err == nil {
+		t.Error("New ignores a token file")
+	}
+}
+
 func TestMistakesInTheEnvironmentAreNamed(t *testing.T) {
 	for _, one := range [][]string{
 		{"SAFEFILE_ADDRESS is empty", configured, "ADDRESS="},
