@@ -17,7 +17,9 @@ class PortableReader(Reader):
     """Its pickle opens the same content at the same position, also if the file has been replaced since."""
 
     def __init__(self, fs: Any, path: str, revision: int, options: CallOptions) -> None:
-        super().__init__(path, start_of(fs.client, path, revision, options))
+        is_past = fs.past is not None and not revision
+        start = fs.past.start_of(path, options) if is_past else start_of(fs.client, path, revision, options)
+        super().__init__(path, start)
         self._fs, self._options = fs, options
 
     def __reduce__(self) -> tuple[Any, ...]:

@@ -1,0 +1,190 @@
+"""The half of the file system that changes nothing."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import os
+import re
+import warnings
+from collections.abc import Sequence
+from glob import has_magic
+from typing import Any, cast
+
+from fsspec import AbstractFileSystem
+from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.utils import isfilelike
+
+from safefile.client import Client
+from safefile.errors import SafefileError
+from safefile.files import refusal
+from safefile.fsspec import options as given
+from safefile.fsspec.entries import MISSING, Entry, entry_of, raise_unless_missing, type_behind, version_of, warn_of
+from safefile.fsspec.local_file import replacing
+from safefile.fsspec.parquet_cleanup import spare_local_files
+from safefile.fsspec.past_tree import PastTree, point_from
+from safefile.path import path_of
+
+_VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
+
+
+class ReadingFileSystem(AbstractFileSystem):  # type: ignore[misc]
+    """Describes, lists and fetches the files of a volume, as they are or as they were."""
+
+    def __init__(
+        self,
+        address: str | Sequence[str] | None = None,
+        *,
+        profile: str | None = None,
+        version_aware: bool = False,
+        snapshot: str | None = None,
+        as_of: datetime.datetime | str | None = None,
+        **options: Any,
+    ) -> None:
+        """`options` are those of `Client`. Without `address`, it is `Client.from_environment(profile)`.
+
+        With `version_aware`, a path that ends in `?version_id=3` names that revision. With the name of a `snapshot`, or
+        a time with its zone as `as_of`, the file system is the volume as it was, and can only be read.
+        """
+        super().__init__()
+        if address is not None and profile is not None:
+            raise ValueError("give an address or a profile, not both")
+        point = point_from(snapshot, as_of)
+        options = given.for_client(options)
+        spare_local_files()
+        self.version_aware = version_aware
+        self.client = Client.from_environment(profile, **options) if address is None else Client(address, **options)
+        """For all other calls, such as `update` and `locks.hold`."""
+        self.past = None if point is None else PastTree(self.client, point)
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(each) for each in path]
+        return super()._strip_protocol(path_of(path)).lstrip("/")
+
+    def info(self, path: str, version_id: int | str | None = None, **options: Any) -> Entry:
+        path, revision = self._split(path, version_id)
+        if not revision and self.past is not None:
+            return entry_of(self.past.stat(path, given.for_listing(options)))
+        if not revision:
+            return entry_of(self.client.stat(path, **given.for_listing(options)))
+        found = self.client.get_revision(path, revision, **given.for_listing(options))
+        if not found.etag:
+            raise refusal(path, "BACKUP_VERSION", f"was no file at revision {revision}")
+        return version_of(found)
+
+    def versions(self, path: str) -> list[Entry]:
+        """The revisions at which the path was a file or a link, newest first. Each has its `version_id`."""
+        return [version_of(each) for each in self.client.revisions(self._strip_protocol(path)) if each.etag]
+
+    def exists(self, path: str, **options: Any) -> bool:
+        return self._type_of(path, **options) is not None
+
+    def isdir(self, path: str) -> bool:
+        return self._type_of(path) == "directory"
+
+    def isfile(self, path: str) -> bool:
+        return self._type_of(path) == "file"
+
+    def modified(self, path: str) -> datetime.datetime:
+        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.UTC)
+
+    def ls(self, path: str, detail: bool = True, **options: Any) -> list[Any]:
+        entries = self._list(path, False, given.for_listing(options))
+        return entries if detail else [entry["name"] for entry in entries]
+
+    def walk(
+        self, path: str, maxdepth: int | None = None, topdown: bool = True, on_error: Any = None, **options: Any
+    ) -> Any:
+        return super().walk(path, maxdepth, topdown, on_error or raise_unless_missing, **options)
+
+    def find(
+        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **options: Any
+    ) -> Any:
+        if maxdepth is not None:
+            return super().find(path, maxdepth, withdirs, detail, **options)
+        path, found = self._strip_protocol(path), {}
+        with contextlib.suppress(*MISSING):
+            entries = self._list(path, True, given.for_listing(options))
+            if withdirs and path and not self._is_versioned(path):
+                entries.append(self.info(path))
+            found = {entry["name"]: entry for entry in entries if withdirs or entry["type"] != "directory"}
+        return {name: found[name] for name in sorted(found)} if detail else sorted(found)
+
+    def glob(self, path: str, maxdepth: int | None = None, **options: Any) -> Any:
+        if not self._is_versioned(path):
+            return super().glob(path, maxdepth, **options)
+        return self.find(path, detail=options.get("detail", False))
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
+        with self.open(path, "rb", **options) as file:
+            start, end, _ = slice(start, end).indices(file.size)
+            file.seek(start)
+            return cast(bytes, file.read(max(0, end - start)))
+
+    def get(self, rpath: Any, lpath: Any, recursive: bool = False, *others: Any, **options: Any) -> None:
+        """Of a tree or a glob, it skips each link and special file with a warning."""
+        is_many = recursive or (isinstance(rpath, str) and has_magic(rpath) and not self._is_versioned(rpath))
+        super().get(rpath, lpath, recursive, *others, **options, only_files=is_many)
+
+    def get_file(
+        self,
+        rpath: str,
+        lpath: Any = None,
+        callback: Any = DEFAULT_CALLBACK,
+        outfile: Any = None,
+        *,
+        only_files: bool = False,
+        **options: Any,
+    ) -> None:
+        """The local file is replaced only when all of the content has arrived."""
+        outfile = lpath if outfile is None and isfilelike(lpath) else outfile
+        kind = self._type_of(rpath, **options) if outfile is None else "file"
+        if kind == "directory":
+            os.makedirs(lpath, exist_ok=True)
+        elif only_files and kind in ("link", "other"):
+            what = "a symbolic link" if kind == "link" else "a special file"
+            warnings.warn(f"{rpath} is {what}, and was skipped.", RuntimeWarning, stacklevel=2)
+        else:
+            local = replacing(lpath) if outfile is None else contextlib.nullcontext(outfile)
+            with self.open(rpath, "rb", **options) as source, local as target:
+                callback.set_size(getattr(source, "size", None))
+                while data := source.read(self.blocksize):
+                    target.write(data)
+                    callback.relative_update(len(data))
+
+    def _list(self, path: str, recursive: bool, options: given.Options) -> list[Entry]:
+        """The entries of a directory. Anything else is its own only entry."""
+        path = self._strip_protocol(path)
+        if self._is_versioned(path):
+            return [self.info(path) | {"name": path}]
+        if self.past is not None:
+            return [entry_of(file) for file in self.past.list(path, recursive, options)]
+        try:
+            files = self.client.list(path, recursive=recursive, on_left_out=warn_of, **options)
+            return [entry_of(file) for file in files]
+        except OSError as error:
+            if getattr(error, "reason", None) != "PATH_INVALID" or (entry := self.info(path))["type"] == "directory":
+                raise
+            return [entry]
+
+    def _type_of(self, path: str, **options: Any) -> str | None:
+        try:
+            return cast(str, self.info(path, **options)["type"])
+        except (OSError, SafefileError) as error:
+            return type_behind(error)
+
+    def _is_versioned(self, path: str) -> bool:
+        return self.version_aware and _VERSIONED.fullmatch(self._strip_protocol(path)) is not None
+
+    def _split(self, path: str, version_id: int | str | None = None) -> tuple[str, int]:
+        """The path and the revision that it names. 0 is the live file."""
+        path = self._strip_protocol(path)
+        if self.version_aware and (found := _VERSIONED.fullmatch(path)):
+            if version_id is not None and int(version_id) != int(found[2]):
+                raise ValueError(f"{path} names another version than version_id={version_id}")
+            path, version_id = found[1], found[2]
+        if version_id is not None and int(version_id) < 1:
+            raise ValueError("a version_id is the number of a revision, from 1 on")
+        return path, int(version_id or 0)
