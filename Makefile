@@ -200,6 +200,11 @@ bench-starts: build ## processor time of `safefile stat` and of a replica's star
 bench-past: build ## processor time and memory of reads of the past, in a captured tree of FILES (20000) files
 	@$(redis) && exec node dist/bench/past.js
 
+# Needs Go, FUSE and restic: that of `make bench-peers`, or the program in SAFEFILE_BENCH_RESTIC.
+.PHONY: bench-mount
+bench-mount: build ## grep -r over a mounted snapshot of FILES (8000) files beside `restic mount`, in ROUNDS (3) rounds
+	@$(redis) && exec node dist/bench/mount.js
+
 # ONLY='2: .*purge' runs the pairs with such titles, and records nothing. FILES (100) is the size of each tree.
 # ORDERS=both also runs each pair with the replicas swapped.
 .PHONY: bench-pairs

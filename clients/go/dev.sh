@@ -4,8 +4,10 @@
 #   dev.sh toolchain      says whether this machine can build it
 #   dev.sh generate DIR   generates the stubs into DIR, the repository's root or an empty directory
 #   dev.sh build          builds library, driver and example
-#   dev.sh check          gofmt and go vet, also of the benchmark's generator
-#   dev.sh test           the client's own tests; some need SAFEFILE_TEST_ADDRESS and SAFEFILE_TEST_VOLUME of a replica
+#   dev.sh mount          builds bin/safefile-mount for tests; cmd/safefile-mount/build.sh builds it for use
+#   dev.sh format         fails if gofmt would change a file, also of the mount or the benchmark's generator
+#   dev.sh check          that, and go vet
+#   dev.sh test           the tests of client and mount; some need SAFEFILE_TEST_ADDRESS and SAFEFILE_TEST_VOLUME of a replica
 #   dev.sh driver         runs the driver of the conformance suite
 #   dev.sh example        runs the sample program
 set -euo pipefail
@@ -70,7 +72,7 @@ build() {
   go build -p 2 -o bin/ ./internal/conformance ./example >&2
 }
 
-check() {
+format() {
   local unformatted
   cd "$here"
   unformatted=$(gofmt -l . "$repository/bench/generator")
@@ -78,17 +80,24 @@ check() {
     echo "gofmt would change: $unformatted" >&2
     return 1
   fi
+}
+
+check() {
+  format
   go vet -p 2 ./...
-  # The generator uses the client's stubs, so its go.mod must follow this one.
+  # These use the client, so their go.mod must follow this one.
   go vet -C "$repository/bench/generator" -p 2 .
+  go vet -C cmd/safefile-mount -p 2 .
 }
 
 case "${1:-}" in
   toolchain) toolchain ;;
   generate) generate "${2:?generate needs a directory}" ;;
   build) build ;;
+  mount) go build -C "$here/cmd/safefile-mount" -p 2 -o "$here/bin/" . ;;
+  format) format ;;
   check) check ;;
-  test) cd "$here" && go test -p 2 -vet=off ./... ;;
+  test) go test -C "$here" -p 2 -vet=off ./... && go test -C "$here/cmd/safefile-mount" -p 2 -vet=off . ;;
   driver)
     [[ -x $here/bin/conformance ]] || build
     exec "$here/bin/conformance"
@@ -98,7 +107,7 @@ case "${1:-}" in
     exec "$here/bin/example"
     ;;
   *)
-    sed -n 's/^# \{0,1\}//; 2,11p' "${BASH_SOURCE[0]}" >&2
+    sed -n 's/^# \{0,1\}//; 2,12p' "${BASH_SOURCE[0]}" >&2
     exit 2
     ;;
 esac

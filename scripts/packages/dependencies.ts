@@ -14,7 +14,7 @@ export interface Dependency {
   readonly licenses?: readonly { expression: string }[];
 }
 
-const pinned = (type: string, name: string, version: string): Dependency => ({
+export const pinned = (type: string, name: string, version: string): Dependency => ({
   name,
   version,
   purl: `pkg:${type}/${name.replace("@", "%40")}@${encodeURIComponent(version)}`,

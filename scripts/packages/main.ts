@@ -17,9 +17,9 @@ for (const [name, directory] of Object.entries(NPM_PACKAGES))
     return [...npmDependencies(directory), ...bundledDependencies(name as NpmPackage)];
   });
 BUILDERS.set("archive", async (build) => {
-  await buildArchive(build);
+  const ofMount = await buildArchive(build);
   const installed = npmDependencies(".", (place) => existsSync(path.join(build.scratch, "safefile", place)));
-  return [...installed, ...bundledDependencies("server")];
+  return [...installed, ...bundledDependencies("server"), ...ofMount];
 });
 for (const [language, dependencies] of Object.entries(DECLARED))
   BUILDERS.set(language, async ({ out, repository }) => {

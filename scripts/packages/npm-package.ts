@@ -4,6 +4,8 @@ import path from "node:path";
 import { VERSION } from "../../services/model/version.js";
 import { writeManPages } from "../docs/man.js";
 import { NPM_PACKAGES, type NpmPackage, ROOT, readSource, writeContents } from "./contents.js";
+import type { Dependency } from "./dependencies.js";
+import { addMount } from "./mount.js";
 import { writeTarball } from "./tarball.js";
 
 export interface Build {
@@ -48,8 +50,11 @@ export async function buildNpmPackage(name: NpmPackage, { scratch, out, reposito
   await writeTarball(into, path.join(out, `safefile-${name}-${VERSION}.tgz`));
 }
 
-/** The server's package with Node and the dependencies of the lockfile, for this processor. It needs no npm. */
-export async function buildArchive({ scratch, out, repository }: Build): Promise<void> {
+/**
+ * The server's package with Node, the dependencies of the lockfile and the mount, for this processor. It needs no npm.
+ * Returns the libraries of the mount.
+ */
+export async function buildArchive({ scratch, out, repository }: Build): Promise<Dependency[]> {
   const into = path.join(scratch, "safefile");
   await stage("server", into, repository);
   for (const directory of Object.values(NPM_PACKAGES)) copy(path.join(directory, "package.json"), scratch);
@@ -65,5 +70,7 @@ export async function buildArchive({ scratch, out, repository }: Build): Promise
   for (const each of globSync(unused, { cwd: modules })) rmSync(path.join(modules, each), { recursive: true });
   // Some versions of npm leave the scopes of omitted packages behind.
   execFileSync("find", [modules, "-type", "d", "-empty", "-delete"]);
+  const ofMount = addMount(into);
   await writeTarball(into, path.join(out, `safefile-${VERSION}-linux-${process.arch}.tar.gz`));
+  return ofMount;
 }

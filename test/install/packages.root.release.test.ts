@@ -3,6 +3,7 @@ import { globSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
 import { librariesIn } from "../../scripts/bundle/licenses.js";
+import { whyNoGo } from "../../scripts/packages/mount.js";
 import { VERSION } from "../../services/model/version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
@@ -86,7 +87,16 @@ test("make packages", SLOW, async (t) => {
         ["console", "bundle", "cli/bundle"].flatMap((bundle) => librariesIn(read(cwd, "lib", bundle, "licenses.txt"))),
       )
       .map(({ name, version }) => `pkg:npm/${name}@${version.replace(/^v/, "")}`);
+    const ofMount = whyNoGo() ? [] : [...read(cwd, "lib/mount/licenses.txt").matchAll(/^== (\S+) (\S+)$/gm)];
+    inside.push(...ofMount.map(([, name, version]) => `pkg:golang/${name}@${version}`));
     assert.deepEqual(new Set(listed(archive).map(decodeURIComponent)), new Set(inside));
+  });
+
+  await t.test("the command of the archive starts its mount", { ...SLOW, skip: whyNoGo() }, async () => {
+    const cwd = await unpack(`safefile-${VERSION}-linux-${process.arch}.tar.gz`, "safefile");
+    assert.equal(await shell("bin/safefile-mount --version", { cwd }), `${VERSION}\n`);
+    assert.match(read(cwd, "lib/mount/licenses.txt"), /^== github\.com\/hanwen\/go-fuse\S+ v\S+\n\n.*BSD/m);
+    await assert.rejects(shell("bin/safefile mount lib", { cwd }), /safefile-mount: lib is not empty/);
   });
 
   await t.test("the bill of materials is valid CycloneDX", { ...SLOW, skip: whyNoValidators() }, async () => {

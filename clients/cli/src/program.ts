@@ -11,6 +11,7 @@ import { addHistory } from "./commands/history.js";
 import { addJobs } from "./commands/jobs.js";
 import { addLocks } from "./commands/locks.js";
 import { addMirror } from "./commands/mirror.js";
+import { addMount } from "./commands/mount.js";
 import { addReads } from "./commands/reads.js";
 import { addRestores } from "./commands/restores.js";
 import { addSetup } from "./commands/setup.js";
@@ -94,6 +95,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addCapture,
     addHistory,
     addSnapshots,
+    addMount,
     addRestores,
     addJobs,
     addArchives,
