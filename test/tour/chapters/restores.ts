@@ -34,10 +34,12 @@ export const restores: Chapter = {
     const { operationId } = (await run("put - drafts/plan --json", { stdin: "old\n" })).json;
     const tree = await outside("drafts", "echo new > plan");
     const { lockId } = (await run("lock drafts --tree --ttl 600 --json")).json;
-    const { restoreId } = (await run(`restore drafts --tree --as-of-operation ${operationId} --no-watch --json`)).json;
-    await run(`jobs cancel ${restoreId}`);
+    const waiting = async (): Promise<string> =>
+      (await run(`restore drafts --as-of-operation ${operationId} --no-watch --json`)).json.restoreId;
+    const restoreId = await waiting();
     await run(`cancel-restore ${restoreId}`);
     await run(`jobs watch ${restoreId}`, { code: 1 });
+    await run(`jobs cancel ${await waiting()}`);
     await run(`unlock ${lockId}`);
     assert.equal((await run("jobs list --json")).lines.find((job) => job.jobId === restoreId).state, "cancelled");
     await shows("drafts", tree);

@@ -11,9 +11,9 @@ import { atPoint } from "./point.js";
 
 const RESTORE_HELP = `
 Examples:
-  safefile restore team/notes.txt                 a deleted file or directory
-  safefile restore team/notes.txt --revision 3    a revision from \`safefile log\`
-  safefile restore team --as-of 10:30 --dry-run   what going back would change
+  safefile restore notes.txt               # a deleted file or directory
+  safefile restore notes.txt --revision 3  # an earlier revision
+  safefile restore team --as-of 10:30 --dry-run
   safefile restore team --snapshot nightly --delete-extra
 What a restore replaces or deletes stays as a revision.`;
 
