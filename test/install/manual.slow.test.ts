@@ -82,9 +82,7 @@ async function newReader(cleanup: Cleanup): Promise<Reader> {
   for (const [name, main] of Object.entries(programs))
     writeFileSync(`${bin}/${name}`, `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, { mode: 0o755 });
   symlinkSync(`${ROOT}/node_modules`, `${home}/node_modules`);
-  // Only the port is no default, and the audit trail, which the manual's reader gets with a policy file.
-  const settings = { SAFEFILE_LISTEN: "127.0.0.1:0", SAFEFILE_AUDIT: "on" };
-  const env = { ...outside(), ...settings, HOME: home, PATH: `${bin}:${process.env.PATH}` };
+  const env = { ...outside(), SAFEFILE_LISTEN: "127.0.0.1:0", HOME: home, PATH: `${bin}:${process.env.PATH}` };
   return new Reader(cleanup, { cwd, env });
 }
 
