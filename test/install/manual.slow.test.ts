@@ -30,7 +30,7 @@ const RESULTS: Readonly<Record<string, string>> = {
   "restore share/reports/7.csv": "grep -qx 'week 7' data/share/reports/7.csv",
   "apply-plan": "grep -qx 'week 8' data/share/reports/8.csv data/scratch/reports/8.csv",
   "undo --label": "grep -qx first data/team/notes.txt; test -e data/share/reports/200.csv",
-  "--strip-components": "diff -r data/copy/reports data/scratch/reports",
+  "--strip-components": "diff -r data/copy/reports data/share/reports",
   "releases www --back": "grep -qx one data/www/index.html",
   "purge conf/app.env": "! safefile cat conf/app.env --revision 1",
   "rm -rf data": "grep -qx one data/www/index.html; safefile cat team/notes.txt --revision 2 | grep -qx second",
