@@ -106,17 +106,14 @@ test("the examples work in their order", async (t) => {
   const [start, ...later] = chapters().flatMap(examplesOf).filter(isRun);
   const examples = [start!, ...examplesOf("README.md").filter(isRun), ...later];
   const unmet = new Set(Object.keys(RESULTS));
-  for (const example of examples) {
-    const startMs = performance.now();
-    await reader.type(example).catch((cause) => {
-      throw new Error(`${example.page}:\n${example.code}\n${cause.message}`, { cause });
+  for (const example of examples)
+    await t.test(`${example.page}: ${example.code.replace(/\s*[#\n][\s\S]*/, "")}`, async () => {
+      await reader.type(example);
+      for (const words of [...unmet].filter((each) => example.code.includes(each))) {
+        unmet.delete(words);
+        await assert.doesNotReject(shell(RESULTS[words]!, reader.place), `after "${words}"`);
+      }
     });
-    for (const words of [...unmet].filter((each) => example.code.includes(each))) {
-      await assert.doesNotReject(shell(RESULTS[words]!, reader.place), `after "${words}"`);
-      unmet.delete(words);
-    }
-    t.diagnostic(`${Math.round(performance.now() - startMs)} ms: ${example.code.split("\n", 1)[0]}`);
-  }
   assert.deepEqual([...unmet], []);
 
   // The last example has stopped the server for a repair.
