@@ -149,7 +149,7 @@ export class Execution {
     const { stat } = base;
     const target = unit.intent.path;
     const isCopy = staged && holding && !staged.isLinked && stat?.type === "file";
-    const staysCopy = this.steps.staging.mustCopy(unit);
+    const staysCopy = unit.keepsOldName === true;
     if (isCopy) (staysCopy ? this.forOldNames : this.copied).push({ path: target, inode: stat.inode });
     // A source that has to go first cannot take the place of its copy.
     if (!isCopy || staysCopy || this.intents.isInTheWay(base.path)) {

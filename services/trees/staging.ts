@@ -142,20 +142,12 @@ export class Staging {
   private async plan(order: Order, name: string, found: Given, lender: RevisionId | undefined): Promise<Planned> {
     const { unit, holding } = order;
     const keepsCtime = (await this.places.of(parentOf(unit.intent.path))).staged !== undefined;
-    const isLinked = holding && unit.moved?.base.stat && !this.mustCopy(unit);
+    const isLinked = holding && unit.moved?.base.stat && !unit.keepsOldName;
     const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
     const bytesMax = this.weightOf(unit);
     const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
     const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax)) : found;
     return { unit, holding, name, given, lender, keepsCtime, wanted };
-  }
-
-  /**
-   * Whether another host would go on finding a moved file at its old path while it uses the new one. A file that moves
-   * with its directory is not found there, because that directory goes.
-   */
-  mustCopy({ intent }: Unit): boolean {
-    return this.dependencies.volume.keepsOldNames === true && intent.movedFrom?.depth === 0;
   }
 
   private async wantedFor(unit: Unit, { attributes }: Given): Promise<Wanted> {

@@ -34,6 +34,8 @@ export interface Unit extends Surveyed {
   readonly moved: Surveyed | undefined;
   /** The live file or link whose content the path gets. */
   readonly origin: TreeBase | undefined;
+  /** With its inode, a moved file would stay visible at its source to other hosts. So it is copied. */
+  readonly keepsOldName?: boolean;
 }
 
 /** The pipeline's checks look only at the sources that it has itself. */
@@ -86,7 +88,13 @@ export class Survey {
     const origin = source.from === "held" ? await this.held(source) : source.from === "base" ? base : moved?.base;
     if (origin && !hasContent(origin.stat?.type))
       throw new PathNotPlainError({ path: origin.path, what: `${origin.stat?.type}` });
-    return { intent, base, directoryBefore, place: undefined, moved, origin };
+    return { intent, base, directoryBefore, place: undefined, moved, origin, keepsOldName: this.keepsOldName(intent) };
+  }
+
+  /** No host finds a file in a directory that has gone. */
+  private keepsOldName({ movedFrom }: TreeIntent): boolean {
+    if (!this.volume.keepsOldNames || movedFrom?.depth !== 0) return false;
+    return (this.intents.at(parentOf(movedFrom.path) as FilePath)?.kind ?? "MAKE_DIRECTORY") === "MAKE_DIRECTORY";
   }
 
   /** Checks a special file that is moved or deleted. Undefined if it is gone. */

@@ -4,6 +4,7 @@ import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
 import { isChangeableSync, kindredOf } from "../dry-run.js";
 import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toStatus } from "../native.js";
 import { projectSync } from "../rename-boundary.js";
+import { isUnchanged } from "../scan/scanner.js";
 import { packInspected, packStat } from "../stat.js";
 import { isComplete, statAt } from "../survey.js";
 import { inspectSync, releaseSync, statOfSync } from "../sync-calls.js";
@@ -79,11 +80,10 @@ export class SyncLiveTree implements Disposable {
     const stat = statIn(this.parentOf(path).fd, baseNameOf(path));
     const isChangeable = direction !== undefined && this.isChangeable(path, direction, stat);
     const isInDoubt = stat?.type === "file" && stat.sizeBytes === sizeBytes && stat.ctimeNs !== ctimeNs;
-    const read = (fd: number) => (hasXattrsSync(fd) ? undefined : packInspected(inspectSync(fd, stat?.sizeBytes ?? 0)));
+    const read = (fd: number) => (hasXattrsSync(fd) ? undefined : inspectSync(fd, sizeBytes));
     const inspected = isInDoubt ? this.withFile(path, read) : undefined;
-    // The attributes from after the read belong to the digest only if they are those from before it.
-    const isSteady = inspected?.[0][1] === stat?.inode && inspected?.[0][9] === stat?.ctimeNs;
-    return [stat && packStat(stat), isChangeable, isSteady ? inspected?.[1] : undefined];
+    const isSteady = stat && inspected && isUnchanged(stat, inspected.stat);
+    return [stat && packStat(stat), isChangeable, isSteady ? packInspected(inspected)[1] : undefined];
   }
 
   /** Comes right after `statIn`. */
