@@ -34,7 +34,7 @@ export async function traffic(t: TestContext, load: Load) {
     config: { ...sizes, compactMs, mirrorUrl: scene.url },
     limits: { mirrorKeepMs: Number.POSITIVE_INFINITY },
   });
-  const pass = compressTime(scene);
+  const pass = compressTime();
   Object.defineProperty(one.time, "nowMs", { get: () => Date.now() });
   // The volume's clock does not move along.
   t.mock.method(Clock.prototype, "nowMs", async () => Date.now());
@@ -73,13 +73,12 @@ export async function traffic(t: TestContext, load: Load) {
   return { one, writtenBytes, sentBytes, keptBytes, packsMax };
 }
 
-/** Returns a function that moves both clocks ahead. A mock would remember each call. */
-function compressTime({ world }: Scene): (ms: number) => void {
+/** Returns a function that moves both clocks ahead. They never go back, or timers would wait for months. */
+function compressTime(): (ms: number) => void {
   let aheadMs = 0;
   for (const clock of [Date, performance]) {
     const now = clock.now.bind(clock);
     clock.now = () => now() + aheadMs;
-    world.cleanup.defer(() => Object.assign(clock, { now }));
   }
   return (ms) => {
     aheadMs += ms;
