@@ -26,6 +26,9 @@ export interface Loan {
   readonly runs: readonly Run<"own">[];
 }
 
+/** A loan takes about as much room as a content of this size. */
+export const LENT_BYTES_MIN = 256;
+
 export const isLent = ({ source }: Run<unknown>): boolean => source === undefined;
 export const lengthOf = (runs: readonly { readonly length: number }[]): number =>
   runs.reduce((sum, { length }) => sum + length, 0);

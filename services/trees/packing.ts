@@ -7,7 +7,7 @@ import { isScattered, Layouts } from "../history/store/layouts.js";
 import { headAfter } from "../history/writers/new-heads.js";
 import type { NewPack } from "../history/writers/new-pack.js";
 import { type Content, sameBytes } from "../model/content.js";
-import type { RevisionId } from "../model/loan.js";
+import { LENT_BYTES_MIN, type RevisionId } from "../model/loan.js";
 import { NO_OPERATION } from "../model/operation.js";
 import { isCreateOnly } from "../model/operation-request.js";
 import type { PathChange } from "../model/record.js";
@@ -19,12 +19,10 @@ import { readLive } from "../write/pipeline/filling.js";
 import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Drafts } from "./drafts.js";
+import { HeadLoans } from "./head-loans.js";
 import type { Given } from "./sources.js";
 import type { StagedEntry } from "./staging.js";
 import { asIntent, type Surveyed, type Unit } from "./survey.js";
-
-/** A loan takes about as much room as a content of this size. */
-const LENT_BYTES_MIN = 256;
 
 /** A unit whose files are staged. */
 export interface Prepared {
@@ -50,6 +48,7 @@ export class Packing {
   /** The newest date of a base, unless a wrong clock gave it. */
   newestMs = 0;
   private layouts: Layouts | undefined;
+  private readonly headLoans: HeadLoans;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -58,7 +57,9 @@ export class Packing {
     private readonly drafts: Drafts,
     /** A name for a copy of a file that keeps changing. */
     private readonly scratch: string,
-  ) {}
+  ) {
+    this.headLoans = new HeadLoans(dependencies.archive, this.uncertain);
+  }
 
   /** The packed revision from which a new file can borrow all its bytes, if any. */
   async lenderOf({ origin, base }: Unit, given: Given): Promise<RevisionId | undefined> {
@@ -114,8 +115,8 @@ export class Packing {
     const { operation } = this.drafts.header;
     const from =
       isSame && unit.origin ? { operation, path: unit.origin.path, revision: revisionOf(unit.origin) } : lender;
-    const body =
-      staged && content && (await this.bodyOf(pack, { operation, path: intent.path, revision }, content, from, staged));
+    const id = { operation, path: intent.path, revision };
+    const body = staged && content && (await this.bodyOf(pack, id, unit.base, content, from, staged));
     const source = intent.source?.from === "revision" ? intent.source : undefined;
     await this.addChange(
       pack,
@@ -139,6 +140,7 @@ export class Packing {
   private async bodyOf(
     pack: NewPack,
     id: RevisionId,
+    { entry }: TreeBase,
     content: Content,
     lender: RevisionId | undefined,
     staged: StagedEntry,
@@ -147,17 +149,22 @@ export class Packing {
     const read = async function* () {
       yield* staged.read();
     };
-    const added = await (lender ? pack.addLoan(id, content, lender, whole, []) : pack.addContent(content, read));
+    const added = lender
+      ? await pack.addLoan(id, content, lender, whole, [])
+      : ((await this.headLoans.add(pack, id, entry, content, read)) ?? (await pack.addContent(content, read)));
     if (added instanceof Error) throw new ChangedMeanwhileError({ path: id.path });
     return added;
   }
 
   /** Stores what another program has left at a path. If that changes meanwhile, a copy holds still. */
-  private async keep(pack: NewPack, { path }: TreeBase, { content, bytes }: Holding): Promise<Kept> {
+  private async keep(pack: NewPack, base: TreeBase, { content, bytes }: Holding): Promise<Kept> {
     const { volume } = this.dependencies;
-    const body = await pack.addContent(content, async function* () {
+    const { path, entry } = base;
+    const id = { operation: this.drafts.header.operation, path, revision: revisionOf(base) };
+    const read = async function* () {
       yield* bytes ? [bytes] : readLive(volume, path, content.sizeBytes);
-    });
+    };
+    const body = (await this.headLoans.add(pack, id, entry, content, read)) ?? (await pack.addContent(content, read));
     if (!(body instanceof Error)) return { content, body };
     const scratch = volume.control(this.scratch);
     await succeeded(volume.unlink(scratch), ["ENOENT"]);

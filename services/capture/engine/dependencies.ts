@@ -11,7 +11,7 @@ import type { Recover } from "../../write/pipeline/recover.js";
 /** What captures work with. */
 export interface CaptureDependencies extends HistoryDependencies {
   readonly limits: HistoryLimits & BackupLimits;
-  readonly history: Pick<History, "upgrade" | "tryExactTrees" | "maintain">;
+  readonly history: Pick<History, "upgrade" | "tryExactTrees" | "maintain" | "barrier" | "pack" | "retirement">;
   readonly revisions: Pick<Revisions, "head">;
   readonly clock: Pick<Clock, "nowMs">;
   readonly index: Index;

@@ -17,7 +17,6 @@ import type { Plan } from "../../write/pipeline/plan.js";
 import { changeOf, contentOf, recordOf } from "./changes.js";
 import type { Comparison, Examining } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { loanOf } from "./growth.js";
 import { type Item, leaveOut, leaveUnpublished } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
@@ -39,7 +38,7 @@ const NO_PRECONDITION = { etag: undefined, ifRevision: undefined };
 const firstWaitMsOf = (items: readonly Item[]): number => (items.length > 1 || items[0]?.isMinor ? 0 : LOCK_WAIT_MS);
 
 /** A file that is too large for a record, copied before any lease is taken. */
-interface Copy extends Pick<ObjectBody, "sums" | "loan"> {
+interface Copy extends Pick<ObjectBody, "sums"> {
   readonly name: Name;
 }
 
@@ -138,8 +137,7 @@ export class Journaling {
     await this.comparison.judgeBy(item, copied, settledNs, examining);
     if (item.verdict !== "differs" || copied.is !== "entry" || !copied.sha256) return;
     await file.sync();
-    const loan = await loanOf(this.dependencies, item.head, file, copied.stat.sizeBytes);
-    this.copies.set(item, { name, ...(await store.sumsOf(file, copied.stat.sizeBytes, paths)), ...(loan && { loan }) });
+    this.copies.set(item, { name, ...(await store.sumsOf(file, copied.stat.sizeBytes, paths)) });
   }
 
   private async recordAll(items: readonly Item[], waitMs = firstWaitMsOf(items)): Promise<Item[]> {

@@ -1,12 +1,15 @@
 import type { Maintenance } from "../../history/compaction/maintenance.js";
 import { isClosed } from "../../history/coordination/members.js";
 import { hotAmong, Offer } from "../../history/coordination/offer.js";
+import { Borrowing } from "../../history/loans/borrowing.js";
 import type { ListedPack, Manifest } from "../../history/manifest/manifest.js";
 import { numberOf } from "../../history/manifest/manifests.js";
+import { isPackDamage } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { Throttle } from "../../history/packs/throttle.js";
+import { Layouts } from "../../history/store/layouts.js";
 import { headAfter, headsOf } from "../../history/writers/new-heads.js";
-import { NewPack, OvertakenError, successorOf } from "../../history/writers/new-pack.js";
+import { idOf, NewPack, OvertakenError, successorOf } from "../../history/writers/new-pack.js";
 import { discard, newTable, publish, rowsOf } from "../../history/writers/new-table.js";
 import { Tentative } from "../../history/writers/tentative.js";
 import { isIncarnationId, partsOf } from "../../model/operation.js";
@@ -14,7 +17,7 @@ import type { OperationRecord } from "../../model/record.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Entry } from "../../volume/scan/scanner.js";
-import { type Batch, type Offered, PATHS_MAX } from "./batch.js";
+import { type Batch, type Lent, type Offered, PATHS_MAX } from "./batch.js";
 import { changeOf, provingCtimeNs, recordOf } from "./changes.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { Item } from "./item.js";
@@ -25,6 +28,8 @@ import type { Tidings } from "./tidings.js";
 const OPERATION_PATHS_MAX = 1000;
 /** When an offer of so few paths fails, they go through the journal, where writers wait their turn. */
 const SHARE_MIN = 32;
+/** Files that borrow would be stored whole there, so they get so many more attempts. */
+const LENT_ATTEMPTS_MAX = 3;
 /** How long a batch lets a pack of another replica go first. */
 const RIVAL_MS_MAX = 60_000;
 
@@ -52,10 +57,14 @@ export class Offering {
   }
 
   /** Returns the items that need a revision and have got none. */
-  async commit(batch: Batch, onRecorded: (item: Item) => void): Promise<Item[]> {
+  async commit(
+    batch: Batch,
+    onRecorded: (item: Item) => void,
+    onRecord: (record: OperationRecord) => void,
+  ): Promise<Item[]> {
     const { history } = this.dependencies;
     const rest: Item[] = [];
-    for (let at = 0; at < batch.offered.length; ) {
+    for (let at = 0, attempts = 0; at < batch.offered.length; ) {
       const some = batch.offered.slice(at, at + this.share);
       await this.yieldToRivals();
       try {
@@ -63,6 +72,7 @@ export class Offering {
           history.maintain("batch of a capture", this.request.signal, (run) => this.attempt(run, batch, some)),
         );
         for (const record of records) this.request.onRecord?.(record);
+        records.forEach(onRecord);
         recorded.forEach(onRecorded);
         rest.push(...outdated);
         this.share = Math.min(PATHS_MAX, 2 * this.share);
@@ -70,9 +80,11 @@ export class Offering {
         if (!(error instanceof OvertakenError)) throw error;
         this.share = Math.max(SHARE_MIN, Math.ceil(some.length / 2));
         if (some.length > SHARE_MIN) continue;
+        if (some.some(({ lent }) => lent) && attempts++ < LENT_ATTEMPTS_MAX) continue;
         rest.push(...some.map(({ item }) => item));
       }
       at += some.length;
+      attempts = 0;
     }
     return rest.filter(({ verdict }) => verdict === "differs");
   }
@@ -107,8 +119,10 @@ export class Offering {
     const hot = await hotAmong(volume, paths);
     const { manifest } = await archive.manifests.durable();
     const heads = await run.under(manifest, headsOf(archive.tables, manifest, paths, throttle));
+    const borrowings = await run.under(manifest, this.borrowingsOf(manifest, all));
     // A path without a head may have had a file of the service when it was read, and have been purged since.
-    const isCurrent = ({ item: { path, head } }: Offered): boolean =>
+    const isCurrent = ({ item: { path, head }, lent }: Offered): boolean =>
+      (!lent || borrowings.has(lent)) &&
       !hot.has(path) &&
       heads.get(path)?.operation === head?.operation &&
       (!!head || manifest.erasures === batch.erasures);
@@ -121,8 +135,25 @@ export class Offering {
     for (const record of records)
       for (const change of record.changes)
         entries.push(headAfter(manifest, heads.get(change.path), [{ record: { ...record, changes: [change] } }]));
-    if (entries.length > 0) await run.under(manifest, this.swap(run, manifest, batch, { differing, records, entries }));
+    if (entries.length > 0)
+      await run.under(manifest, this.swap(run, manifest, batch, { differing, records, entries, borrowings }));
     return { records, recorded: differing.map(({ item }) => item), outdated: outdated.map(({ item }) => item) };
+  }
+
+  /** The loans whose lenders `manifest` has. They stay, since the swap counts only in the same generation (H15). */
+  private async borrowingsOf(manifest: Manifest, all: readonly Offered[]): Promise<Map<Lent, Borrowing>> {
+    const layouts = new Layouts(this.dependencies.archive.packs, manifest);
+    const borrowings = new Map<Lent, Borrowing>();
+    for (const lent of all.flatMap((each) => each.lent ?? [])) {
+      const borrowing = await Borrowing.of(layouts, lent.loan).catch((error: unknown) => {
+        if (!isPackDamage(error)) throw error;
+      });
+      if (borrowing?.isWhole) borrowings.set(lent, borrowing);
+      // A pack that was replaced a moment ago looks like a missing one.
+      else if ((await this.dependencies.archive.refresh()) !== manifest.generation) throw new OvertakenError();
+      await this.throttle.spend(0);
+    }
+    return borrowings;
   }
 
   private async recordsOf(differing: readonly Offered[], { epochFloor = 0 }: Manifest): Promise<OperationRecord[]> {
@@ -171,16 +202,22 @@ export class Offering {
   }
 
   private async write(run: Maintenance, manifest: Manifest, { operation }: Tentative, batch: Batch, plan: Plan) {
-    const { differing, records } = plan;
+    const { differing, records, borrowings } = plan;
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, run.nowMs, operation);
     const bodies = await batch.blocks.writeInto(pack, new Set(differing.flatMap(({ held }) => held ?? [])));
     const generation = manifest.generation + 1;
     let at = 0;
     for (const record of records) {
       for (const change of record.changes) {
-        const { held } = differing[at++]!;
+        const { held, lent } = differing[at++]!;
         const kept = [{ record: { ...record, changes: [change] }, generation }];
-        await pack.addPath(change.path, kept, [], async () => bodies.get(held!)!);
+        await pack.addPath(change.path, kept, [], async (content, of, which) => {
+          if (!lent) return bodies.get(held!)!;
+          const own = () => lent.own?.read() ?? [];
+          const added = await borrowings.get(lent)!.addTo(pack, idOf(of.record, which), content, own);
+          if (added instanceof Error) throw added;
+          return added;
+        });
       }
       const { incarnation, sequence } = partsOf(record.operation);
       // No journal has the record, so it has no place in one.
@@ -194,6 +231,7 @@ export class Offering {
 interface Plan {
   readonly differing: readonly Offered[];
   readonly records: readonly OperationRecord[];
+  readonly borrowings: ReadonlyMap<Lent, Borrowing>;
   /** For the head tables. */
   readonly entries: readonly HeadEntry[];
 }

@@ -9,6 +9,7 @@ import type { LeftOutEntry } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
+import { Lenders } from "./lenders.js";
 import { Offering } from "./offering.js";
 import type { CaptureRequest, CaptureSummary } from "./outcome.js";
 import { inTrips, lookBytesOf, tripsOf } from "./pairing.js";
@@ -19,6 +20,8 @@ import type { Tidings } from "./tidings.js";
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 /** A batch ends after this time, so that progress shows and a kill loses little. */
 const BATCH_MS_MAX = 5_000;
+/** What the files that borrow may bring into one pack, now or when their lenders go. A single file may inherit more. */
+const OWN_BYTES_MAX = 512 * 1024 * 1024;
 const LEFT_OUT_MAX = 100;
 const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
 
@@ -57,6 +60,8 @@ export class CaptureRun {
     // Retention must be able to write each pack anew within the reserve (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
     const examining = { bytesMax: Math.min(LOOK_BYTES_MAX, packBytesMax), signal: request.signal };
+    const ownBytesMax = Math.min(OWN_BYTES_MAX, packBytesMax);
+    await using lenders = new Lenders(dependencies, comparison, request, examining, ownBytesMax);
     const examine = async (items: Item[]) => {
       const { erasures } = (await archive.manifests.current()).manifest;
       await comparison.examine(items, examining);
@@ -78,14 +83,15 @@ export class CaptureRun {
         using _bytes = bytesOf(items);
         for (const item of items) {
           batch ??= new Batch(archive.packs.work, erasures);
-          batch.add(item);
+          batch.add(item, item.verdict === "differs" ? await lenders.of(item) : undefined);
           if (item.verdict === "differs") await batch.blocks.drain();
           else if (item !== items.at(-1)) continue;
           const bytesMax = Math.min(BATCH_BYTES_MAX / this.running(), packBytesMax);
           const isLate = performance.now() - batch.beganMs > BATCH_MS_MAX;
-          if (batch.paths < PATHS_MAX && batch.sizeBytes < bytesMax && !isLate) continue;
+          if (batch.paths < PATHS_MAX && batch.sizeBytes < bytesMax && batch.lentBytes < ownBytesMax && !isLate)
+            continue;
           await committing;
-          committing = this.commit(batch);
+          committing = this.commit(batch, lenders);
           // The next batch, or the end, reports a failure.
           committing.catch(() => undefined);
           batch = undefined;
@@ -94,16 +100,17 @@ export class CaptureRun {
     } finally {
       await committing;
     }
-    if (batch) await this.commit(batch);
+    if (batch) await this.commit(batch, lenders);
     return { ...this.progress(), firstLeftOut: this.firstLeftOut, unsteady: this.unsteady, isLimited };
   }
 
-  private async commit(batch: Batch): Promise<void> {
+  private async commit(batch: Batch, lenders: Lenders): Promise<void> {
     const [first] = batch.offered;
     batch.blocks.end();
     await batch.blocks.drain(0);
     if (first) await assertRoom(this.dependencies.volume, batch.sizeBytes, first.item.path);
-    const outdated = await this.offering.commit(batch, this.count);
+    const outdated = await this.offering.commit(batch, this.count, (record) => lenders.twins.note(record));
+    for (const { lent } of batch.offered) if (lent) await lenders.release(lent);
     await batch.blocks.free();
     const rest = [...batch.journaled, ...outdated].sort((left, right) => (left.key < right.key ? -1 : 1));
     await this.journaling.commit(rest, this.count);

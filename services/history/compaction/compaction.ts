@@ -190,7 +190,7 @@ export class Compaction {
     if (committed.length > 1) steps.assertFits(keptBytes);
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, throttle, nowMs);
     const layouts = new Layouts(this.dependencies.archive.packs, manifest);
-    const loans = new NewLoans(store, layouts, pack, records);
+    const loans = new NewLoans(this.dependencies, layouts, pack, records, steps.isTight);
     const sorted = [...paths.keys()].sort();
     const inOrder = (path: FilePath): Content[] =>
       (paths.get(path) ?? [])
@@ -208,12 +208,18 @@ export class Compaction {
       if (gaps.length > 0)
         await this.dependencies.forget(path, [...new Set(gaps.flatMap(({ first, last }) => [first, last]))]);
       await pack.addPath(path, kept, gaps, async (content, of, which) => {
-        const borrowed = await loans.add(idOf(of.record, which), content);
+        const id = idOf(of.record, which);
+        const read = () => ahead.read(content);
+        const borrowed =
+          (await loans.add(id, content)) ?? (await loans.addCompared(id, of.record, content, read, throttle));
         if (borrowed) return borrowed;
         const object = steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
         if (object) return pack.leave(content, object);
-        const added = await pack.addContent(content, () => ahead.read(content), true);
-        if (!(added instanceof Error)) return added;
+        const added = await pack.addContent(content, read, true);
+        if (!(added instanceof Error)) {
+          loans.noteWhole(id, content);
+          return added;
+        }
         const copy = await liveCopyOf(this.dependencies.volume, content, path);
         const saved = copy && (await pack.addContent(content, copy));
         if (saved && !(saved instanceof Error)) {
@@ -221,7 +227,7 @@ export class Compaction {
           return saved;
         }
         if ("object" in content.body) damaged.push(objectNameOf(content.body.object));
-        const { revision } = idOf(of.record, which);
+        const { revision } = id;
         warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));
         return "lost";
       });

@@ -68,7 +68,11 @@ export async function handOver(
   const { packs, manifests } = dependencies.archive;
   const replaced = new Map<string, ListedPack>();
   let [manifest, bytesFreed] = [first, 0];
-  for (const borrowing of new Set((await loansFrom(packs, first, wanted.expired)).map(({ pack }) => pack))) {
+  // The first heir comes last. Once it has its copy, the others could not tell any more that they share its bytes.
+  const loans = (await loansFrom(packs, first, wanted.expired)).sort(
+    (left, right) => left.borrower.revision - right.borrower.revision,
+  );
+  for (const borrowing of [...new Set(loans.map(({ pack }) => pack))].reverse()) {
     if (names.has(borrowing.name)) continue;
     const { throttle, nowMs } = wanted;
     const alone = { sources: [borrowing], expired: [], gathers: false, throttle, nowMs };

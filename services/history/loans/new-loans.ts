@@ -1,24 +1,47 @@
 import { type Content, sameBytes } from "../../model/content.js";
 import { inPlace, isLent, keyOf, type Loan, lengthOf, type RevisionId } from "../../model/loan.js";
-import { contentAt, type OperationRecord } from "../../model/record.js";
-import type { Store } from "../../storage/objects/store.js";
+import { changeOf, contentAt, type OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { isPackDamage } from "../packs/failures.js";
 import { externalOf } from "../packs/packed-change.js";
+import type { Throttle } from "../packs/throttle.js";
 import type { AddedBody } from "../packs/writer.js";
 import type { Layouts } from "../store/layouts.js";
-import type { NewPack } from "../writers/new-pack.js";
+import type { Bytes, NewPack } from "../writers/new-pack.js";
+import { Borrowing, type OwnBytes } from "./borrowing.js";
+import { compared } from "./compared.js";
+import { type Lender, PackedLenders, unpackedLender } from "./lender.js";
 
-/** Packs the contents of one batch that borrow. It reads only their own bytes. */
+/** Versions up to this size that a pack has whole lie side by side, and compress better than loans. */
+const CHUNKED_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The last content of a path that this pack has, unless that borrows in its record. */
+interface Last {
+  readonly id: RevisionId;
+  readonly content: Content;
+  readonly isWhole: boolean;
+}
+
+/** Packs the contents of one batch that borrow, or have much of the revision before them. */
 export class NewLoans {
   /** The contents of the batch that one of its others borrows from. */
   private readonly inBatch = new Map<string, Content | undefined>();
+  private readonly lenders: PackedLenders;
+  private last: Last | undefined;
+  /** The lender of the first content of the present path that borrows in its record. */
+  private lent: { readonly path: string; readonly lender: RevisionId } | undefined;
 
   constructor(
-    private readonly store: Store,
+    private readonly dependencies: Pick<HistoryDependencies, "archive" | "store">,
     private readonly layouts: Layouts,
     private readonly pack: NewPack,
     records: readonly OperationRecord[],
+    /** On a full volume nothing is compared or copied: a content stays in its object, and keeps no lender from going. */
+    private readonly isTight: boolean,
   ) {
+    this.lenders = new PackedLenders(dependencies.archive);
     const lenders = new Set<string>();
     for (const { changes } of records)
       for (const { content } of changes) {
@@ -33,33 +56,82 @@ export class NewLoans {
         }
   }
 
-  /** Undefined for a content that has to be stored whole. */
+  /** Packs a content whose record has a loan. It reads only the own bytes. Undefined for one that has to be stored anew. */
   async add(id: RevisionId, content: Content): Promise<AddedBody | undefined> {
+    const { body } = content;
     const loan = loanOf(content);
-    if (!loan || !(await this.hasLender(loan, "own" in content.body))) return undefined;
-    const own = "own" in content.body ? [content.body.own] : this.ownInObject(content, loan);
-    const added = await this.pack.addLoan(id, content, loan.lender, loan.runs, own);
-    return added instanceof Error ? undefined : added;
+    if (!loan) return undefined;
+    const own = () => ("own" in body ? [body.own] : this.ownInObject(content, loan));
+    const inBatch = this.inBatch.get(nameOf(loan.lender));
+    const isInBatch = inBatch !== undefined && sameBytes(inBatch.sha256, loan.lenderSha256);
+    const added = await this.addLoan(id, content, { loan, own }, isInBatch);
+    if (added && !("own" in body)) this.last = { id, content, isWhole: false };
+    else if (added && this.lent?.path !== id.path) this.lent = { path: id.path, lender: loan.lender };
+    return added;
   }
 
   /**
-   * Whether the lender is packed with or before this batch. A damaged one counts if nothing else has the bytes: its
-   * repair then repairs the borrower, too.
+   * Packs a large content as a loan from an earlier revision of its path, if it has much of that. Call this in the order of
+   * the revisions of a path. `read` checks the digest.
    */
-  private async hasLender({ lender, lenderSha256 }: Loan, isNeeded: boolean): Promise<boolean> {
-    const isIt = (content: Content | undefined) => content !== undefined && sameBytes(content.sha256, lenderSha256);
-    if (isIt(this.inBatch.get(nameOf(lender)))) return true;
-    try {
-      const found = await this.layouts.find(lender);
-      return isIt(found?.content) && (isNeeded || found?.body !== "lost");
-    } catch (error) {
-      if (!isPackDamage(error)) throw error;
-      return isNeeded;
-    }
+  async addCompared(id: RevisionId, record: OperationRecord, content: Content, read: Bytes, throttle: Throttle) {
+    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX || !allows(this.layouts.manifest, "loans"))
+      return undefined;
+    const last = this.last?.id.path === id.path ? this.last : undefined;
+    if (last?.isWhole && content.sizeBytes <= CHUNKED_BYTES_MAX) return undefined;
+    const lender = last
+      ? unpackedLender(this.dependencies.store, last.id, last.content)
+      : // Whatever is wrong with an older revision must not keep this one from being packed.
+        await this.packedBefore(id, record).catch(() => undefined);
+    const found = lender && (await compared(lender, content, read, throttle));
+    const added = found && (await this.addLoan(id, content, found, last !== undefined));
+    if (added) this.last = { id, content, isWhole: false };
+    return added;
+  }
+
+  /** Notes a content that the pack has got whole. */
+  noteWhole(id: RevisionId, content: Content): void {
+    if (content.sizeBytes > WHOLE_BYTES_MAX && !("own" in content.body)) this.last = { id, content, isWhole: true };
+  }
+
+  /** The packed head of the path, or the revision before that: many programs remove or empty a file before they write it. */
+  private async packedBefore({ path }: RevisionId, record: OperationRecord): Promise<Lender | undefined> {
+    const { archive } = this.dependencies;
+    const lent = this.lent?.path === path && (await this.lenders.open(this.lent.lender));
+    if (lent) return lent;
+    const head = changeOf(record, path)?.baseRevision ? await archive.headOf(path) : undefined;
+    if (!head) return undefined;
+    const { operation, revision } = head;
+    if (head.sizeBytes > WHOLE_BYTES_MAX) return await this.lenders.open({ operation, path, revision });
+    const before = revision > 1 && head.sizeBytes === 0 && (await archive.at(path, revision - 1));
+    return before ? await this.lenders.open({ operation: before.operation, path, revision: revision - 1 }) : undefined;
+  }
+
+  /** A damaged lender counts if nothing else has the bytes: its repair then repairs the borrower, too. */
+  private async addLoan(
+    id: RevisionId,
+    content: Content,
+    { loan, own }: { loan: Loan; own: OwnBytes },
+    isInBatch: boolean,
+  ) {
+    const { pack, layouts } = this;
+    const isNeeded = "own" in content.body;
+    const borrowing = isInBatch
+      ? "as it is"
+      : await Borrowing.of(layouts, loan, this.isTight).catch((error: unknown) => {
+          if (!isPackDamage(error)) throw error;
+          return isNeeded ? ("as it is" as const) : undefined;
+        });
+    const added =
+      borrowing === "as it is"
+        ? await pack.addLoan(id, content, loan.lender, loan.runs, own())
+        : borrowing && (borrowing.isWhole || isNeeded) && (await borrowing.addTo(pack, id, content, own));
+    return added && !(added instanceof Error) ? added : undefined;
   }
 
   private async *ownInObject(content: Content, { runs }: Loan): AsyncGenerator<Uint8Array> {
-    for (const run of inPlace(runs, "own")) if (!isLent(run)) yield* this.store.read(content, run.offset, run.length);
+    const { store } = this.dependencies;
+    for (const run of inPlace(runs, "own")) if (!isLent(run)) yield* store.read(content, run.offset, run.length);
   }
 }
 

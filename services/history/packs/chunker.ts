@@ -68,3 +68,25 @@ function endOfChunk(bytes: Uint8Array, start: number, bits: number): number {
   }
   return end;
 }
+
+/** The rolling hash depends on so many bytes. */
+export const ANCHOR_BYTES = 32;
+
+/**
+ * Where ranges of ANCHOR_BYTES begin whose rolling hash starts with `bits` zeros, about one in 2 ** `bits`. Unlike the end of
+ * a chunk, an anchor does not depend on the one before it, so a search may begin anywhere.
+ */
+export function anchorsIn(bytes: Uint8Array, bits: number): number[] {
+  const anchors: number[] = [];
+  const shift = 32 - bits;
+  // Bytes that repeat could otherwise be an anchor at each position.
+  const gap = ANCHOR_BYTES + (1 << (bits - 4));
+  let [rolling, next] = [0, ANCHOR_BYTES - 1];
+  for (let at = 0; at < bytes.length; at++) {
+    rolling = ((rolling << 1) + GEAR[bytes[at]!]!) | 0;
+    if (rolling >>> shift !== 0 || at < next) continue;
+    anchors.push(at + 1 - ANCHOR_BYTES);
+    next = at + gap;
+  }
+  return anchors;
+}

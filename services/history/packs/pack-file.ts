@@ -87,7 +87,8 @@ export class PackFile {
   /** The raw bytes of a block, from the volume; a damaged one is made from its parity, if it has any. */
   async read(block: Block): Promise<Buffer> {
     try {
-      return await this.unsealed(block, await this.stored(block));
+      const stored = await this.stored(block);
+      return await this.unsealed(block, block.length > PIECE_BYTES_MAX ? giveUp(stored) : stored);
     } catch (error) {
       if (!block.parity || !(error instanceof PackDamagedError)) throw error;
       this.dependencies.onDamage?.(error);

@@ -1,13 +1,17 @@
+import type { FilePath } from "../../model/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
-import { isPackDamage } from "../packs/failures.js";
+import { ignorePackDamage, isPackDamage } from "../packs/failures.js";
+import { isBorrowed } from "../packs/pack.js";
+import { Layouts } from "../store/layouts.js";
 import type { Expired, Stretch } from "./retention.js";
 
 /**
  * The loans of packs that are missing or do not open. Such a pack may come back from a backup, and is useless without its
  * lenders (I19). Nothing says which those are, but an append, patch, move or chmod borrows from the last kept change
- * before it. So that one stays, and retention goes on for all others (I18).
+ * before it. A write or a capture borrows from that one or from one of its lenders. So those stay, and retention goes on for
+ * all others (I18).
  */
 export class HiddenLoans {
   /** By name: whether a pack hides its loans. */
@@ -22,15 +26,32 @@ export class HiddenLoans {
     if (!allows(manifest, "loans") || large.length === 0) return lenders;
     const byFirst = new Map(stretches.map((each) => [each.first, each]));
     const borrowing = manifest.packs.filter(({ hasLoans }) => hasLoans !== false);
-    for (const change of large) {
+    const isLarge = ({ pack, sizeBytes }: Stretch) => pack && sizeBytes > this.dependencies.limits.inlineBytesMax;
+    const byLast = new Map(
+      large.flatMap((each) => [each.first, each.last].map((revision) => [revision, each] as const)),
+    );
+    const { path } = large[0]!;
+    for (const change of stretches.filter(isLarge)) {
       let next = byFirst.get(change.last + 1);
       while (next && !next.pack) next = byFirst.get(next.last + 1);
       if (next?.pack === change.pack) continue;
       // A cache may still tell what a missing pack has.
+      let isHidden = false;
       for (const pack of borrowing.filter(({ name }) => !next || name === next.pack))
-        if (await this.hides(pack)) lenders.add(change);
+        isHidden ||= await this.hides(pack);
+      for (const revision of isHidden ? await this.withLenders(manifest, path, change) : [])
+        if (byLast.has(revision)) lenders.add(byLast.get(revision)!);
     }
     return lenders;
+  }
+
+  /** The last revision of a change, and those of its path that this one borrows from. */
+  private async withLenders(manifest: Manifest, path: FilePath, { pack, last }: Stretch): Promise<number[]> {
+    const { packs } = this.dependencies.archive;
+    const holder = manifest.packs.find(({ name }) => name === pack);
+    const found = holder && (await packs.find(holder, path, { revision: last }).catch(ignorePackDamage));
+    const { lenders = [] } = found && isBorrowed(found.body) ? await new Layouts(packs, manifest).of(found.body) : {};
+    return [last, ...lenders.flatMap((each) => (each.path === path ? each.revision : []))];
   }
 
   private hides(pack: ListedPack): Promise<boolean> {

@@ -4,7 +4,7 @@ import type { Content } from "../../model/content.js";
 import { composeAll, isLent, keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import { firstOf, isPackDamage } from "../packs/failures.js";
-import { type BorrowedBody, isBorrowed, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
+import { isBorrowed, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
@@ -22,6 +22,8 @@ export interface Layout {
   readonly runs: readonly Run<Place>[];
   /** Its lender, that one's lender, and so on. */
   readonly lenders: readonly RevisionId[];
+  /** The runs of its own body, then those of each lender's. */
+  readonly steps: readonly (readonly Run<Place>[])[];
   /** Why the last lender could not be looked up, if that was damage. */
   readonly damage: Error | undefined;
 }
@@ -57,8 +59,9 @@ export class Layouts {
     });
   }
 
-  async of(body: BorrowedBody): Promise<Layout> {
-    return await this.from(stepOf(body));
+  /** A body that may lie in an object needs its `content`. */
+  async of(body: Exclude<PackedBody, "lost">, content?: Content): Promise<Layout> {
+    return await this.from(stepOf(body, content));
   }
 
   async at(id: RevisionId): Promise<Layout> {
@@ -83,7 +86,7 @@ export class Layouts {
       step = await this.stepAt(step.lender);
       chain.push(step.runs);
     }
-    return { runs: composeAll(chain), lenders, damage: step.damage };
+    return { runs: composeAll(chain), lenders, steps: chain, damage: step.damage };
   }
 
   private async stepAt(id: RevisionId): Promise<Step> {
@@ -132,13 +135,16 @@ export function piecesIn(runs: readonly Run<Place>[]): Piece[] | undefined {
 /** A reader keeps about twice as many blocks. */
 const BLOCKS_KEPT = 16;
 const HOPS_MAX = 256;
+/** A reader has all runs in memory. The blocks of a large file may add to these. */
+const RUNS_MAX = 200_000;
 
 /**
  * Whether a read of a revision has become so slow that the next one should be stored whole: it takes many hops, has
  * tiny runs, or unpacks four times as many blocks as it fills.
  */
-export function isScattered({ runs, lenders }: Layout, sizeBytes: number): boolean {
-  if (lenders.length >= HOPS_MAX || runs.length > 4096 + sizeBytes / 1024) return true;
+export function isScattered({ runs, lenders }: Pick<Layout, "runs" | "lenders">, sizeBytes: number): boolean {
+  const runsMax = Math.min(4096 + sizeBytes / 1024, RUNS_MAX + sizeBytes / (128 * 1024));
+  if (lenders.length >= HOPS_MAX || runs.length > runsMax) return true;
   const kept = new LRUCache<string, true>({ max: BLOCKS_KEPT });
   let loads = 0;
   for (const { source } of runs) {

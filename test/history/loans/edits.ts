@@ -112,3 +112,6 @@ export class Edits {
     return receipt;
   }
 }
+
+export const spliced = (bytes: Buffer, offset: number, removedBytes: number, added: Buffer): Buffer =>
+  Buffer.concat([bytes.subarray(0, offset), added, bytes.subarray(offset + removedBytes)]);

@@ -41,6 +41,17 @@ export const captures: Chapter = {
     await shows("team", tree);
   },
 
+  "a large file that is changed and renamed borrows from its first revision": async ({ run, outside, shows }) => {
+    await outside("images", "head -c 17000000 /dev/urandom > disk");
+    await run("capture images");
+    const tree = await outside("images", "printf changed | dd of=disk bs=1 seek=9000000 conv=notrunc; mv disk moved");
+    await run("capture images");
+    assert((await run("du images/moved --json")).last.storedBytes < 100_000);
+    await outside("images", "rm moved");
+    await run("undelete images/moved");
+    await shows("images", tree);
+  },
+
   "hard links and the times of directories come back": async ({ run, outside, shell, onMounts, local }) => {
     await outside("films", "mkdir sub; echo film > a; ln a sub/b; touch -d @1600000000 a sub");
     await run("snapshot create films linked");

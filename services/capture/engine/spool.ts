@@ -1,0 +1,66 @@
+import { crc32c } from "@node-rs/crc32";
+import { VolumeUnavailableError } from "../../errors/index.js";
+import { spend } from "../../model/spent-buffers.js";
+import { readHandle } from "../../storage/objects/store.js";
+import type { Handle, Name } from "../../volume/volume.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import { assertRoom } from "./room.js";
+
+/** It writes to its file when so much waits in memory. */
+const HELD_BYTES_MAX = 2 * 1024 * 1024;
+
+/** The new bytes of a file that borrows, until a pack has them. The live file cannot be read twice. */
+export class Spool implements AsyncDisposable {
+  sizeBytes = 0;
+  private held: Uint8Array[] = [];
+  private file: { readonly name: Name; readonly handle: Handle } | undefined;
+  private writtenBytes = 0;
+  private writtenCrc = 0;
+
+  constructor(
+    private readonly dependencies: Pick<CaptureDependencies, "volume" | "incarnation">,
+    private readonly path: string,
+  ) {}
+
+  /** Copies the bytes. Throws VOLUME_FULL. */
+  async add(bytes: Uint8Array): Promise<void> {
+    const { volume, incarnation } = this.dependencies;
+    this.held.push(Buffer.from(bytes));
+    this.sizeBytes += bytes.length;
+    if (this.sizeBytes - this.writtenBytes < HELD_BYTES_MAX) return;
+    const all = Buffer.concat(this.held.splice(0));
+    await assertRoom(volume, all.length, this.path);
+    if (!this.file) {
+      // If this replica dies here, the end of its incarnation removes the file.
+      const name = volume.control(`fenced/${incarnation.nextOperation()}.capture`);
+      this.file = { name, handle: await volume.create(name) };
+    }
+    await this.file.handle.write(all, this.writtenBytes);
+    this.writtenBytes += all.length;
+    this.writtenCrc = crc32c(all, this.writtenCrc);
+    spend(2 * all.length);
+  }
+
+  async *read(): AsyncGenerator<Uint8Array> {
+    let crc = 0;
+    for await (const bytes of this.file ? readHandle(this.file.handle, 0, this.writtenBytes) : []) {
+      crc = crc32c(bytes, crc);
+      spend(bytes.length);
+      yield bytes;
+    }
+    if (crc !== this.writtenCrc) {
+      const what = `The new bytes of ${this.path} do not read back from the volume, so they were not captured.`;
+      throw new VolumeUnavailableError(undefined, what, {}, "check the disk, then capture again");
+    }
+    yield* this.held;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { file } = this;
+    [this.file, this.held] = [undefined, []];
+    if (!file) return;
+    // A file that stays goes with its incarnation.
+    await Promise.allSettled([file.handle[Symbol.asyncDispose]()]);
+    await this.dependencies.volume.unlink(file.name).catch(() => undefined);
+  }
+}

@@ -1,0 +1,238 @@
+/**
+ * Describes a new content as a loan, in one pass over its bytes. It follows the lender while both are equal, so a small
+ * change costs one comparison and no digest. Where they differ it looks for the next equal range: at the same distance, then
+ * by the anchors nearby, and at last by those of the whole lender. Only bytes that it has compared are lent.
+ */
+import { yieldIfDue } from "../../model/event-loop.js";
+import { addRun, LENT_BYTES_MIN, type Loan, type Run } from "../../model/loan.js";
+import { firstIndex } from "../../model/search.js";
+import { anchorsIn } from "../packs/chunker.js";
+import { Anchors, keyAt } from "./anchors.js";
+import type { Lender } from "./lender.js";
+
+/** It takes so many bytes in one step. A range that is found reaches back to the start of its window at most. */
+const WINDOW_BYTES = 512 * 1024;
+/** Anchors lie about 512 bytes apart within this distance of the expected place. */
+const NEAR_BYTES = 512 * 1024;
+const NEAR_BITS = 9;
+const IN_PLACE_BYTES_MAX = 32 * 1024;
+const PROOF_BYTES = 4096;
+/** The whole lender is indexed when this share of its size was not found, with no long equal range in between. */
+const MISSED_SHARE = 1 / 256;
+const LONG_BYTES = 64 * 1024;
+/** Every reader has all runs in memory. So after each such number of them, a lent one must be twice as long. */
+const RUNS_STEP = 8 * 1024;
+/** A loan must have this share of the smaller of the two contents. For less, the chunker does better. */
+const LENT_SHARE_MIN = 1 / 4;
+/** A file whose parts are shuffled could make it read a block of the lender for each of its own anchors. */
+const JUMPS_MIN = 256;
+const JUMP_BYTES = 128 * 1024;
+
+const NO_BYTES = new Uint8Array();
+
+/** The content is better stored whole: it has too little of the lender, or that cannot be read. */
+export class NoLoanError extends Error {}
+
+/** Gets the bytes that are not lent, in their order. They are valid until it returns. */
+export type OwnSink = (bytes: Uint8Array) => Promise<void> | void;
+
+interface Window {
+  readonly bytes: Uint8Array;
+  /** Set by the first search. */
+  anchors?: readonly number[];
+}
+
+/** The byte at `from` of a window is the one at `position` of the lender. */
+interface Match {
+  readonly from: number;
+  readonly position: number;
+}
+
+export class Delta {
+  private readonly runs: Run<"own">[] = [];
+  private readonly lenderBytes: number;
+  private readonly ownBytesMax: number;
+  private readonly near: Anchors;
+  private far: Anchors | undefined;
+  /** Where the lender has the next byte, if nothing was inserted or removed since the last equal range. */
+  private position = 0;
+  private ownBytes = 0;
+  private lentBytes = 0;
+  private missedBytes = 0;
+  private jumpsLeft: number;
+
+  /** `sizeBytes` is the expected size of the content. */
+  constructor(
+    private readonly lender: Lender,
+    sizeBytes: number,
+    private readonly onOwn: OwnSink,
+  ) {
+    this.lenderBytes = lender.content.sizeBytes;
+    this.ownBytesMax = sizeBytes - LENT_SHARE_MIN * Math.min(sizeBytes, this.lenderBytes);
+    this.near = new Anchors(this.bytesAt, this.lenderBytes, NEAR_BITS);
+    this.jumpsLeft = JUMPS_MIN + sizeBytes / JUMP_BYTES;
+  }
+
+  /** Takes the next bytes of the content, and keeps none of them. Throws NoLoanError. */
+  async add(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; at += WINDOW_BYTES)
+      await this.addWindow({ bytes: bytes.subarray(at, at + WINDOW_BYTES) });
+  }
+
+  /** Throws NoLoanError. */
+  end(): Loan {
+    if (this.lentBytes === 0) throw new NoLoanError();
+    return { lender: this.lender.id, lenderSha256: this.lender.content.sha256, runs: this.runs };
+  }
+
+  private async addWindow(window: Window): Promise<void> {
+    const { bytes } = window;
+    for (let from = 0, isFound = false; from < bytes.length; ) {
+      await yieldIfDue();
+      const length = await this.equalBytes(bytes.subarray(from), this.position);
+      const last = this.runs.at(-1);
+      const goesOn = last && !last.source && last.offset + last.length === this.position;
+      if (length > 0 && (isFound || goesOn || this.isWorth(length, bytes.length - from))) {
+        this.lend(length);
+        from += length;
+        isFound = false;
+        continue;
+      }
+      const match = await this.search(window, from);
+      const to = match?.from ?? bytes.length;
+      await this.keep(bytes.subarray(from, to));
+      this.position = match?.position ?? this.position + to - from;
+      [from, isFound] = [to, true];
+    }
+  }
+
+  /** Whether so many equal bytes are worth a run, where the window has `leftBytes`. */
+  private isWorth(length: number, leftBytes: number): boolean {
+    const bytesMin = LENT_BYTES_MIN * 2 ** Math.max(0, Math.floor(this.runs.length / RUNS_STEP) - 1);
+    return length >= Math.max(LENT_BYTES_MIN, Math.min(bytesMin, leftBytes));
+  }
+
+  private lend(length: number): void {
+    addRun(this.runs, { source: undefined, offset: this.position, length });
+    this.position += length;
+    this.lentBytes += length;
+    if (length >= LONG_BYTES) this.missedBytes = 0;
+  }
+
+  private async keep(bytes: Uint8Array): Promise<void> {
+    addRun(this.runs, { source: "own", offset: this.ownBytes, length: bytes.length });
+    this.ownBytes += bytes.length;
+    this.missedBytes += bytes.length;
+    if (this.ownBytes > this.ownBytesMax) throw new NoLoanError();
+    if (bytes.length > 0) await this.onOwn(bytes);
+  }
+
+  /** The first range of the window from `from` on that the lender has, too. */
+  private async search(window: Window, from: number): Promise<Match | undefined> {
+    const { lenderBytes, position } = this;
+    if (!window.anchors) {
+      const inPlace = await this.afterChangeInPlace(window.bytes, from);
+      if (inPlace) return inPlace;
+      window.anchors = anchorsIn(window.bytes, NEAR_BITS);
+      await this.near.add(position - NEAR_BYTES, position + window.bytes.length - from + NEAR_BYTES);
+    }
+    const match = await this.firstMatch(window, from);
+    const missedBytes = this.missedBytes + (match?.from ?? window.bytes.length) - from;
+    // A file that has only grown has lent all its old bytes.
+    const isAstray =
+      Math.min(missedBytes, lenderBytes - this.lentBytes) >= Math.max(LONG_BYTES, MISSED_SHARE * lenderBytes);
+    if (this.far || !isAstray || lenderBytes <= NEAR_BYTES) return match;
+    this.far = Anchors.ofAll(this.bytesAt, lenderBytes, NEAR_BITS);
+    await this.far.add(0, lenderBytes);
+    return await this.firstMatch(window, from);
+  }
+
+  /** The end of a short change in place. Anchors cost ten times as much as a comparison, and a database has many such changes. */
+  private async afterChangeInPlace(bytes: Uint8Array, from: number): Promise<Match | undefined> {
+    const match = await this.firstMatch({ bytes: bytes.subarray(0, from + IN_PLACE_BYTES_MAX) }, from);
+    if (!match) return undefined;
+    const rest = bytes.subarray(match.from);
+    const length = await this.equalBytes(rest, match.position);
+    // Zeros and short patterns are equal at a wrong distance, too.
+    const isProof = length >= PROOF_BYTES && anchorsIn(rest.subarray(0, PROOF_BYTES), NEAR_BITS).length > 0;
+    return isProof && this.isWorth(length, rest.length) ? match : undefined;
+  }
+
+  private async firstMatch({ bytes, anchors = [] }: Window, start: number): Promise<Match | undefined> {
+    const shift = this.position - start;
+    let next = firstIndex(anchors.length, (at) => anchors[at]! >= start);
+    let old: Uint8Array = NO_BYTES;
+    /** By the distance between window and lender: where an equal range ends that is too short. */
+    const refused = new Map<number, number>();
+    for (let from = start; from < bytes.length; ) {
+      if (old.length === 0 && from + shift < this.lenderBytes) old = await this.bytesAt(from + shift);
+      const stepBytes = Math.min(LENT_BYTES_MIN, old.length || LENT_BYTES_MIN, bytes.length - from);
+      const proposed: Match[] = [];
+      if (old[0] === bytes[from] && old[stepBytes - 1] === bytes[from + stepBytes - 1])
+        proposed.push({ from, position: from + shift });
+      for (; anchors[next]! < from + stepBytes; next++) {
+        const key = keyAt(bytes, anchors[next]!);
+        const position = this.near.positionOf(key) ?? this.far?.positionOf(key);
+        if (position !== undefined) proposed.push({ from: anchors[next]!, position });
+      }
+      for (const each of proposed) {
+        const distance = each.position - each.from;
+        if (each.from < (refused.get(distance) ?? 0)) continue;
+        if (Math.abs(distance - shift) > 4 * NEAR_BYTES && this.jumpsLeft-- <= 0) continue;
+        const after = await this.equalBytes(bytes.subarray(each.from), each.position);
+        const before = after > 0 ? await this.equalBytesBefore(bytes.subarray(start, each.from), each.position) : 0;
+        const match = { from: each.from - before, position: each.position - before };
+        if (this.isWorth(before + after, bytes.length - match.from)) return match;
+        refused.set(distance, each.from + after);
+        await yieldIfDue();
+      }
+      // A look at the lender ends the life of its earlier bytes.
+      old = proposed.length > 0 ? NO_BYTES : old.subarray(stepBytes);
+      from += stepBytes;
+    }
+    return undefined;
+  }
+
+  /** How many of the first of these bytes the lender has at `position`. */
+  private async equalBytes(bytes: Uint8Array, position: number): Promise<number> {
+    let length = 0;
+    while (length < bytes.length && position + length < this.lenderBytes) {
+      const old = await this.bytesAt(position + length);
+      const compared = Math.min(old.length, bytes.length - length);
+      const equal = commonPrefix(bytes.subarray(length, length + compared), old.subarray(0, compared));
+      length += equal;
+      if (equal < compared) break;
+    }
+    return length;
+  }
+
+  /** How many of the last of these bytes the lender has before `position`. */
+  private async equalBytesBefore(bytes: Uint8Array, position: number): Promise<number> {
+    const lengthMax = Math.min(bytes.length, position);
+    let length = 0;
+    for (let stepBytes = LENT_BYTES_MIN; stepBytes > 0 && length < lengthMax; ) {
+      const back = Math.min(lengthMax, length + stepBytes);
+      const some = bytes.subarray(bytes.length - back, bytes.length - length);
+      const equal = await this.equalBytes(some, position - back);
+      if (equal === some.length) [length, stepBytes] = [back, 2 * stepBytes];
+      // The last difference lies in these bytes, and no earlier than the first.
+      else stepBytes = (some.length - equal) >> 1;
+    }
+    return length;
+  }
+
+  /** Whatever is wrong with the lender must not keep the new content from being stored. */
+  private readonly bytesAt = (position: number): Promise<Uint8Array> =>
+    this.lender.bytesAt(position).catch((cause: unknown) => {
+      throw new NoLoanError("the lender cannot be read", { cause });
+    });
+}
+
+function commonPrefix(left: Uint8Array, right: Uint8Array): number {
+  if (Buffer.compare(left, right) === 0) return left.length;
+  let at = 0;
+  for (const stepBytes of [16 * 1024, 512])
+    while (Buffer.compare(left.subarray(at, at + stepBytes), right.subarray(at, at + stepBytes)) === 0) at += stepBytes;
+  while (left[at] === right[at]) at += 1;
+  return at;
+}
