@@ -29,6 +29,7 @@ type ahead struct {
 // opened notes that a program has begun to read a file.
 func (a *ahead) opened(file *entry) {
 	a.walk.opened(file)
+	a.walk.await(file)
 	if listed, ok := a.past.listings.peek(directoryKey{file.point.id, parentOf(file.file.GetPath())}); ok {
 		a.files.earn(costOf(file))
 		a.guess(listed.entries[min(listed.places[file.name]+1, len(listed.entries)):])
@@ -45,7 +46,7 @@ func (a *ahead) listed(directory *entry, listed *listing) {
 }
 
 func (a *ahead) guess(entries []*entry) {
-	if a.walk.isFetching() {
+	if a.walk.fetching() != nil {
 		return
 	}
 	for _, each := range entries[:min(len(entries), aheadEntriesMax)] {

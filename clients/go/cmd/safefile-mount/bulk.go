@@ -28,7 +28,7 @@ const (
 var errTooLarge = errors.New("the tree is too large for one export")
 
 // bulk fills the caches with a tree, by one recursive listing and one export, which cost the service a fraction of
-// single calls. Nobody waits for it. It keeps each content under the digest that it has computed, so no fault of an
+// single calls. No read depends on it. It keeps each content under the digest that it has computed, so no fault of an
 // archive can reach a reader.
 type bulk struct {
 	past *past
@@ -45,8 +45,12 @@ func newBulk(past *past, from *entry, tree string) *bulk {
 	return &bulk{past: past, from: from, tree: tree, progress: make(chan struct{}, 1)}
 }
 
+func (b *bulk) has(file *entry) bool {
+	return file.point.id == b.from.point.id && isWithin(file.file.GetPath(), b.tree)
+}
+
 func (b *bulk) opened(file *entry) {
-	if file.point.id != b.from.point.id || !isWithin(file.file.GetPath(), b.tree) {
+	if !b.has(file) {
 		return
 	}
 	b.aheadBytes.Add(-min(file.file.GetSizeBytes(), bulkFileBytesMax))

@@ -14,6 +14,8 @@ const (
 	// The service may refuse exports to this caller, or have too many.
 	failedTreePause = 30 * time.Second
 	treesTriedMax   = 4096
+	// How long a read waits for the export, and how often it looks.
+	exportWaitMax, exportWaitStep = 100 * time.Millisecond, 2 * time.Millisecond
 )
 
 // walk notices a program that reads a whole tree, and has that tree fetched in bulk, one at a time.
@@ -90,9 +92,25 @@ func (w *walk) fetch(running *bulk, tried map[string]bool) {
 	}
 }
 
-// isFetching reports whether single guesses would only fetch what is about to come.
-func (w *walk) isFetching() bool {
+// await gives the export a moment to bring a file. A call for it would take the replica's time from that export.
+func (w *walk) await(file *entry) {
+	if !file.isStored() || file.file.GetSizeBytes() > bulkFileBytesMax {
+		return
+	}
+	key := blockKey{file.content(), 0}
+	for until := time.Now().Add(exportWaitMax); !w.past.contents.blocks.has(key); time.Sleep(exportWaitStep) {
+		if running := w.fetching(); running == nil || !running.has(file) || time.Now().After(until) {
+			return
+		}
+	}
+}
+
+// fetching returns nil unless a tree is coming in.
+func (w *walk) fetching() *bulk {
 	w.mutex.Lock()
 	defer w.mutex.Unlock()
-	return w.running != nil && !w.running.isWaiting.Load()
+	if w.running == nil || w.running.isWaiting.Load() {
+		return nil
+	}
+	return w.running
 }
