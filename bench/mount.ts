@@ -26,7 +26,9 @@ const GOAL = 2;
 const run = promisify(execFile);
 /** Later trees have their bytes swapped, so only a single letter is found in all. */
 const grep = async (cwd: string): Promise<string[]> =>
-  (await run("grep", ["-rac", "e", "."], { cwd, env: { ...process.env, LC_ALL: "C" }, maxBuffer: 2 ** 30 })).stdout.split("\n").sort();
+  (await run("grep", ["-rac", "e", "."], { cwd, env: { ...process.env, LC_ALL: "C" }, maxBuffer: 2 ** 30 })).stdout
+    .split("\n")
+    .sort();
 
 const cleanup = new Cleanup();
 try {

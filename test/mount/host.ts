@@ -130,6 +130,6 @@ export class Host {
   }
 
   isMounted(): boolean {
-    return readFileSync(`/proc/${this.pid}/mounts`, "utf8").includes("fuse.safefile");
+    return readFileSync(`/proc/${this.pid}/mounts`, "utf8").includes(`${this.home}/past `);
   }
 }

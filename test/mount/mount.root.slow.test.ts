@@ -95,12 +95,18 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
 
   await t.test("what a capture has left out gives errors and lines in the log, and the rest is there", async () => {
     await host.run(`mkdir ${volume}/part; echo fine >${volume}/part/open`);
+    await host.run(`mkdir -m 700 ${volume}/part/taken; echo old >${volume}/part/taken/old`);
+    await client.snapshots.create("part", "earlier");
+    chownSync(`${volume}/part/taken`, 0, 0);
     writeFileSync(`${volume}/part/closed`, "root's", { mode: 0o600 });
     mkdirSync(`${volume}/part/locked`, { mode: 0o700 });
     await client.snapshots.create("part", "part");
     const part = "past/snapshots/part/part";
     assert.match(await host.fails(`cat ${part}/closed`), /Input\/output error/);
     assert.match(await host.fails(`ls ${part}/locked`), /Input\/output error/);
+    const { stdout, stderr } = await host.try(`ls ${part}/taken`);
+    assert.equal(stdout, "old\n");
+    assert.match(stderr, /reading directory.*Input\/output error/);
     assert.match(await host.fails(`cat ${part}/locked/any`), /Input\/output error/);
     assert.match(await host.fails(`cp -r ${part} .`), /closed.*Input\/output error/);
     assert.equal(await host.run("cat part/open; test ! -e part/closed"), "fine\n");
