@@ -116,7 +116,7 @@ test("after a script has ruined a quarter of a share", {
     await timed(`safefile undo --restore ${id}`);
   };
 
-  await t.test("the command of the incident gives the tree as it was", async () => {
+  await t.test("the command of the incident gives the tree as it was", SLOW, async () => {
     await assertRuined();
     await timed(`safefile diff . --from ${/--snapshot (\S+)/.exec(command)![1]} | wc -l`);
     await timed(command);
@@ -124,7 +124,7 @@ test("after a script has ruined a quarter of a share", {
     assert.doesNotMatch(await admin("safefile incidents"), /corruption/);
   });
 
-  await t.test("so does the console", async () => {
+  await t.test("so does the console", SLOW, async () => {
     await undoLast();
     await assertRuined();
     const chromium = `${disk}/chromium`;
@@ -143,7 +143,7 @@ test("after a script has ruined a quarter of a share", {
     await tab.page.close();
   });
 
-  await t.test("and so does that command on a volume that was rebuilt from the mirror", async () => {
+  await t.test("and so does that command on a volume that was rebuilt from the mirror", SLOW, async () => {
     await undoLast();
     await timed("safefile mirror wait");
     await root("systemctl stop safefile-1 safefile-2; find /srv/data -mindepth 1 -delete");
