@@ -1,6 +1,7 @@
 import { permitOf } from "../access/shares.js";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
+import { hotAmong } from "../history/coordination/offer.js";
 import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
@@ -64,6 +65,11 @@ export class LargeTransactions {
     const { cold } = this.dependencies.batons;
     await cold.waiting();
     return cold.isOn;
+  }
+
+  /** Whether a transaction of these paths would need no barrier now. */
+  async areCold(paths: readonly FilePath[]): Promise<boolean> {
+    return (await hotAmong(this.dependencies.volume, paths)).size === 0;
   }
 
   /** Wraps `submit`, so that it takes large changes, too. */

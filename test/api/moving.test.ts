@@ -16,7 +16,9 @@ import { Trees } from "../../services/read/query/tree.js";
 import type { LargeTransactions } from "../../services/trees/large-transactions.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
+import { World } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
+import { submit, writing } from "../trees/course.js";
 
 const ENTRIES_MAX = 10;
 const limits = { lockWaitMs: 1_000, lockWaitMsMax: 1_000, writeBytesMax: 1_000, inlineBytesMax: 1_000 };
@@ -95,4 +97,22 @@ test("a directory is deleted with everything in it", async (t) => {
   const request = create(DeleteFileRequestSchema, { ...target, recursive: true });
   const asked = await ask(() => deleteFile(parts)(request, context));
   assert.deepEqual(asked, ["REMOVE_DIRECTORY d", "REMOVE_DIRECTORY d/e"]);
+});
+
+test("the move of 65 to 1,000 entries is a large transaction only while it need not wait for other replicas", async (t) => {
+  const core = await (await World.start(t)).core();
+  const files = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`d/${at}`, "cold"]));
+  await submit(core, { intents: [], large: writing(files) }, "");
+  const { parts } = await start(t, async () => undefined);
+  const finish = (change: Change) => Promise.reject(new Asked(change.large ? "large" : `${change.intents.length}`));
+  const mutations = { ...parts.mutations, files: core.files, finish } as unknown as Mutations;
+  const move = moveFile({ ...parts, mutations, trees: new Trees(core.volume, 1_000), large: core.large });
+  const moving = (targetPath: string) => async () =>
+    await move(create(MoveFileRequestSchema, { ...target, targetPath }), context);
+  await core.write("used/0", "hot");
+  await core.remove("used/0");
+  await assert.rejects(moving("new"), { message: "large" });
+  await assert.rejects(moving("used"), { message: "130" });
+  await core.write("d/0", "hot");
+  await assert.rejects(moving("new"), { message: "130" });
 });

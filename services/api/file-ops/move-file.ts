@@ -4,6 +4,7 @@ import type { Intent, Lease, Precondition } from "../../model/operation-request.
 import { type FilePath, isBelow } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import { changeOfTree } from "../../trees/expansion.js";
+import { inlineBytesOf } from "../../write/pipeline/backup.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalPath, checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
@@ -14,6 +15,8 @@ type MoveDependencies = Pick<ApiDependencies, "mutations" | "trees" | "outcomes"
 
 /** Above this a large transaction is faster, although it begins with swaps of the manifest and flushes of the volume. */
 const ORDINARY_ENTRIES_MAX = 64;
+/** Each costs a copy and a flush, and then the work of compaction. */
+const OBJECTS_MAX = 64;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
 export const moveFile = (dependencies: MoveDependencies): Handler<"moveFile"> => {
@@ -85,18 +88,43 @@ async function isTreeToMove({ mutations }: MoveDependencies, source: FilePath, t
 
 /** The directory `source` with all that is in it; undefined when it is no directory. */
 async function treeToMove(
-  { mutations, trees, large }: MoveDependencies,
+  dependencies: MoveDependencies,
   source: FilePath,
   target: FilePath,
 ): Promise<TreeEntry[] | "large" | undefined> {
-  const { files } = mutations;
+  const { files } = dependencies.mutations;
   const found = await files.peek(source);
   if (found && found.type !== "directory") return undefined;
-  // A large transaction would upgrade an older format, which a small move must not do.
-  const entries = found ? await trees.all(source, (await large.isReady()) ? ORDINARY_ENTRIES_MAX : undefined) : [];
+  const entries = found ? await entriesToMove(dependencies, source, target) : [];
   if (entries === "large" || entries.length > 0) return entries;
   // The source is gone. An earlier call with this request id may have moved it to the directory at the target. A change
   // of the source alone lets the pipeline find that out (I5).
   const isMoved = (await files.peek(target))?.type === "directory";
   return isMoved ? [{ path: source, type: "directory", mode: 0, sizeBytes: 0 }] : undefined;
+}
+
+/** All entries of the directory `source`, unless a large transaction is to move it. */
+async function entriesToMove(
+  { mutations, trees, large }: MoveDependencies,
+  source: FilePath,
+  target: FilePath,
+): Promise<TreeEntry[] | "large"> {
+  // A large transaction would upgrade an older format, which a small move must not do.
+  if (!(await large.isReady())) return await trees.all(source);
+  const few = await trees.all(source, ORDINARY_ENTRIES_MAX);
+  if (few !== "large") return few;
+  const paths = await trees.paths(source);
+  const withTarget = (path: FilePath) => [path, `${target}${path.slice(source.length)}` as FilePath];
+  // For a hot path it would wait for every replica, and fail while one hangs. An ordinary move needs no other replica.
+  if (paths === "large" || (await large.areCold(paths.flatMap(withTarget)))) return "large";
+  const entries = await trees.all(source);
+  return entries !== "large" && objectsFor(entries, mutations.limits) > OBJECTS_MAX ? "large" : entries;
+}
+
+/** How many files of a move neither fit into its record nor are large enough to borrow. A large transaction lends them all. */
+function objectsFor(entries: readonly TreeEntry[], limits: MoveDependencies["mutations"]["limits"]): number {
+  const inlineBytes = inlineBytesOf(limits, 2 * entries.length);
+  return entries.filter(
+    ({ type, sizeBytes }) => type === "file" && sizeBytes > inlineBytes && sizeBytes <= limits.inlineBytesMax,
+  ).length;
 }

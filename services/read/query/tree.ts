@@ -77,6 +77,15 @@ export class Trees {
     }
     return all;
   }
+
+  /** The paths of `all`, from the listings alone. */
+  async paths(directory: FilePath): Promise<FilePath[] | "large"> {
+    const paths: FilePath[] = [];
+    const list = ({ path }: WalkedEntry) => entriesIn(this.volume, path);
+    for await (const [{ path }, isLeft] of walk<WalkedEntry>({ path: directory, type: "directory" }, list))
+      if (!isLeft && paths.push(path) > this.entriesMax) return "large";
+    return paths;
+  }
 }
 
 /** What is at `path`, past the cache of a network volume; undefined for nothing, also where its directory is missing. */
