@@ -33,6 +33,7 @@ export async function pretendReboot(volume: string): Promise<void> {
  */
 export class ForgetfulDisk {
   private copies = 0;
+  private isRemoved = false;
 
   constructor(private readonly root: string) {}
 
@@ -42,6 +43,8 @@ export class ForgetfulDisk {
 
   /** Keeps the present state of the volume for the next cut. */
   sync(): void {
+    // A flush that a core began in the background may end after the test.
+    if (this.isRemoved) return;
     execFileSync("rm", ["-rf", this.synced]);
     copy(this.root, this.synced);
   }
@@ -71,6 +74,7 @@ export class ForgetfulDisk {
   }
 
   async remove(): Promise<void> {
+    this.isRemoved = true;
     for (let at = 1; at <= this.copies; at++) await rm(`${this.root}-cut-${at}`, { recursive: true, force: true });
     await rm(this.synced, { recursive: true, force: true });
   }
