@@ -64,7 +64,11 @@ test("a path in another volume is refused, and one that the volume has itself ke
   const nested = `${volume.slice(1)}/nested`;
   await write(nested);
   assert.match(await ends(0, `cat ${volume}/nested`), /counts from its root/);
-  assert.equal(await ends(0, `cat ${volume}/host/a`), "new");
+  // Also where only the file of the host exists.
+  assert.match(await ends(3, `rm ${volume}/host/a`), /counts from its root.*write host\/a/);
+  await writeFile(`${dir}/inner`, "inner");
+  await ends(0, `put inner ${volume}/host/a`);
+  assert.deepEqual([await text("host/a"), await text(`${volume}/host/a`)], ["new", "inner"]);
   await ends(0, `rm -r ${nested.split("/")[0]}`);
   // A restore of what was deleted there must not become one of the whole volume.
   await ends(0, `restore ${volume}`);

@@ -187,9 +187,11 @@ async function hostPathMeant(
   const served = await volume.among(places);
   const isServed = typeof served === "object";
   const { root, entrance, path } = isServed ? served : places[0]!;
-  // A volume at /data may have a directory data, and up to version 0.3.0 /data/a meant a file in that.
-  const isOnlyHost = isServed && path !== "" && hostEntry(root, path) && !hostEntry(root, typed);
-  if (typed.startsWith("/") && entrance !== "/" && !isOnlyHost && (await volume.hasOrHad(volumePath(entrance)))) {
+  // A volume at /data may have a directory data, and up to version 0.3.0 /data/a meant a file in that. Which of the two
+  // files exists must not decide: a second `rm /data/a` would delete the other one.
+  // The replica tells nothing of the directory to a caller that may only write there.
+  const hasOwn = async () => (isServed && hostEntry(root, entrance)) || (await volume.hasOrHad(volumePath(entrance)));
+  if (typed.startsWith("/") && entrance !== "/" && (await hasOwn())) {
     const other = `For the host's ${shownName(typed)}, write ${shellWord(path || "/")}`;
     const note = `the volume has its own ${shownName(volumePath(entrance))}, so the path counts from its root. ${other}`;
     if (isServed) context.output.doubt(volumePath(typed), note);

@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { mkdir, mkdtemp, realpath, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import type { CommandContext } from "./command-context.js";
+import { type HostPlace, ServedVolume } from "./host-volume.js";
+import { absoluteMeant } from "./typed-paths.js";
+
+/** The volume as a caller sees it that may read nothing. */
+class Unreadable extends ServedVolume {
+  override among = async (places: readonly HostPlace[]) => places[0];
+  override hasOrHad = async () => false;
+}
+
+test("a path that the volume has itself keeps its meaning for a caller that may only write", async (t) => {
+  const root = await realpath(await mkdtemp(`${tmpdir()}/safefile-`));
+  t.after(() => rm(root, { recursive: true }));
+  await mkdir(`${root}/.safefile`);
+  const context = { output: { doubt: () => undefined } } as unknown as CommandContext;
+  const meant = () => absoluteMeant(context, new Unreadable(context), `${root}/a`);
+  assert.equal(await meant(), "a");
+  await mkdir(`${root}${root}`, { recursive: true });
+  assert.equal(await meant(), `${root}/a`);
+});
