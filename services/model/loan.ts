@@ -1,6 +1,6 @@
 /** Contents that borrow bytes from an earlier revision, and the arithmetic of their ranges. */
 import type { OperationId } from "./operation.js";
-import type { FilePath } from "./path.js";
+import { type FilePath, isBelow, pathHash } from "./path.js";
 import { firstIndex } from "./search.js";
 
 /** Names a revision for good. `operation` made it, or found it as a change from outside. */
@@ -11,6 +11,18 @@ export interface RevisionId {
 }
 
 export const keyOf = ({ path, revision }: Omit<RevisionId, "operation">): string => `${revision} ${path}`;
+
+/** No file has such a path. */
+const LOST = ".safefile/lost";
+
+/** The lender of a remnant (history/loans/remnant.ts). Each has its own, since equal ranges of one lender count as equal bytes. */
+export const lostPartOf = ({ operation, path, revision }: RevisionId): RevisionId => ({
+  operation,
+  path: `${LOST}/${operation}/${pathHash(path)}` as FilePath,
+  revision,
+});
+
+export const isLostPart = ({ path }: RevisionId): boolean => isBelow(path, LOST);
 
 /** Consecutive bytes of `source`, or of the lender if that is undefined. A content is its runs, one after the other. */
 export interface Run<Source> {

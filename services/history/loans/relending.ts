@@ -1,6 +1,7 @@
 import type { Content } from "../../model/content.js";
-import { isLent, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
+import { isLent, keyOf, lengthOf, lostPartOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
+import { allows } from "../../old-formats/capabilities.js";
 import { isPackDamage } from "../packs/failures.js";
 import { type BorrowedBody, isBorrowed, type PackedBody } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
@@ -8,6 +9,7 @@ import type { AddedBody } from "../packs/writer.js";
 import { type Layout, type Layouts, type Place, piecesIn } from "../store/layouts.js";
 import type { Bytes, NewPack } from "../writers/new-pack.js";
 import { differenceOf } from "./difference.js";
+import { remnantOf } from "./remnant.js";
 import { Soundness } from "./soundness.js";
 
 /**
@@ -57,7 +59,22 @@ export class Relending {
       ? await this.addBorrower(id, content, body)
       : await this.addWhole(id, content, body === "lost" ? undefined : () => packs.read(content, body));
     this.before = id;
-    return added;
+    return added === "lost" && body !== "lost" ? await this.addRemnant(id, content, body) : added;
+  }
+
+  private async addRemnant(id: RevisionId, content: Content, body: Exclude<PackedBody, "lost">) {
+    const { layouts } = this;
+    if (!this.options.hasCopy || !allows(layouts.manifest, "loans")) return "lost";
+    const runs = await remnantOf((await layouts.of(body, content)).runs, this.soundness);
+    return (runs && (await this.addLoan(id, content, { lender: lostPartOf(id), runs }))) ?? "lost";
+  }
+
+  /** Undefined if the bytes that it does not borrow cannot be read. */
+  private async addLoan(id: RevisionId, content: Content, { lender, runs }: Omit<Offer, "lentBytes">) {
+    const own = piecesIn(runs.filter((run) => !isLent(run)));
+    const bytes = own && this.layouts.packs.read({ sizeBytes: lengthOf(own) }, own);
+    const added = bytes && (await this.pack.addLoan(id, content, lender, runs, bytes));
+    return added instanceof Error ? undefined : added;
   }
 
   private async addBorrower(id: RevisionId, content: Content, body: BorrowedBody): Promise<AddedBody | "lost"> {
@@ -68,10 +85,8 @@ export class Relending {
     const isSound = !hasCopy || (offer && this.sound.has(keyOf(offer.lender))) || (await this.soundness.of(layout));
     // Without a copy it goes on borrowing, so that a later repair of its lender repairs it, too.
     if (offer && (isSound || !(await hasCopy?.(content, id.path)))) {
-      const own = piecesIn(offer.runs.filter((run) => !isLent(run)));
-      const bytes = own && this.layouts.packs.read({ sizeBytes: lengthOf(own) }, own);
-      const added = bytes && (await this.pack.addLoan(id, content, offer.lender, offer.runs, bytes));
-      if (added && !(added instanceof Error)) {
+      const added = await this.addLoan(id, content, offer);
+      if (added) {
         if (hasCopy && isSound) this.sound.add(keyOf(id));
         return added;
       }

@@ -11,7 +11,7 @@ export class Soundness {
     private readonly spend: (sizeBytes: number) => Promise<void>,
   ) {}
 
-  async of({ runs }: Layout): Promise<boolean> {
+  async of({ runs }: Pick<Layout, "runs">): Promise<boolean> {
     for (const { source } of runs) {
       if (!source?.pack) return false;
       let isSound = this.known.get(source.key);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { crc32c } from "@node-rs/crc32";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
-import { addRun, compose, isLent, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
+import { addRun, compose, isLent, isLostPart, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
 import { toWire } from "../../model/wire.js";
 import { encodeRevisionId } from "../../storage/journal/stored-loan.js";
@@ -56,7 +56,8 @@ export class LoanWriter {
       if (!next || next.runs.length > 2 * loan.runs.length) break;
       loan = { lender: next.lender, runs: compose(loan.runs, next.runs) };
     }
-    this.added.set(keyOf(id), loan);
+    // The borrowers of a remnant go on naming it, so that its repair repairs them, too.
+    if (!isLostPart(loan.lender)) this.added.set(keyOf(id), loan);
     const key = [loan.lender, id].map(({ path, revision }) => revisionKey(pathHash(path), revision)).join("");
     assert(this.table.set(key, toWire(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
     return loan;

@@ -1,3 +1,4 @@
+import { LENT_BYTES_MIN } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -22,11 +23,13 @@ export class HiddenLoans {
   /** Those of the expired changes of one path that such a pack may borrow from. */
   async lendersAmong(manifest: Manifest, expired: readonly Expired[], stretches: readonly Stretch[]) {
     const lenders = new Set<Expired>();
-    const large = expired.filter(({ sizeBytes }) => sizeBytes > this.dependencies.limits.inlineBytesMax);
+    // Captures and large transactions borrow from smaller files than journals do.
+    const bytesMin = Math.min(LENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
+    const large = expired.filter(({ sizeBytes }) => sizeBytes >= bytesMin);
     if (!allows(manifest, "loans") || large.length === 0) return lenders;
     const byFirst = new Map(stretches.map((each) => [each.first, each]));
     const borrowing = manifest.packs.filter(({ hasLoans }) => hasLoans !== false);
-    const isLarge = ({ pack, sizeBytes }: Stretch) => pack && sizeBytes > this.dependencies.limits.inlineBytesMax;
+    const isLarge = ({ pack, sizeBytes }: Stretch) => pack && sizeBytes >= bytesMin;
     const byLast = new Map(
       large.flatMap((each) => [each.first, each.last].map((revision) => [revision, each] as const)),
     );

@@ -13,7 +13,7 @@ import type { Packs } from "../../history/packs/packs.js";
 import { fromReceipt } from "../../history/store/receipt.js";
 import { objectOf } from "../../history/writers/loose.js";
 import { rangeOf, sizeOf } from "../../history/writers/new-pack.js";
-import type { RevisionId } from "../../model/loan.js";
+import { isLostPart, type RevisionId } from "../../model/loan.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { isInPlace, type PackPlace } from "./pack-files.js";
@@ -116,7 +116,7 @@ export class PackReading {
   private async check(packs: Packs, change: PackedChange, readsContents: boolean): Promise<void> {
     for (const { path, revision, content, body } of heldIn(change)) {
       if (objectOf(body)) this.looseBytes += content.sizeBytes;
-      if (body === "lost") this.unreadable.push({ path, revision });
+      if (body === "lost" || (isBorrowed(body) && isLostPart(body.lender))) this.unreadable.push({ path, revision });
       else
         try {
           if (isBorrowed(body)) this.loans.push({ path, revision, lender: body.lender });
