@@ -196,3 +196,10 @@ test("a printed time is taken again, a local one is explained, and a snapshot's 
   assert.equal(await ends(0, "diff timed --from yesterday"), "");
   await ends(0, "lock timed --ttl 1min --wait 500ms --run true");
 });
+
+test("a wrong guess at a command or its arguments names the way on", async () => {
+  assert.match(await ends(2, "rebuild data"), /safefile-server rebuild/);
+  assert.match(await ends(2, "help alarms"), /incidents --unresolved/);
+  assert.match(await ends(2, "rollback www"), /releases --back/);
+  assert.match(await ends(2, "restore share --delete"), /safefile help restore/);
+});

@@ -6,7 +6,7 @@ import { addArchives } from "./commands/archives.js";
 import { addCapture } from "./commands/capture.js";
 import { addChanges } from "./commands/changes.js";
 import { checkCommandLine } from "./commands/command-line.js";
-import { addHelp } from "./commands/help.js";
+import { addHelp, adviceFor } from "./commands/help.js";
 import { addHistory } from "./commands/history.js";
 import { addJobs } from "./commands/jobs.js";
 import { addLocks } from "./commands/locks.js";
@@ -38,6 +38,8 @@ export async function runCommand(args: readonly string[], around: Surroundings):
   // The parser may give up before it has reached --json.
   const isUsageJson = args.find((word) => word === "--json" || word === "--") === "--json";
   const { command, invocation } = programOf(around, isUsageJson);
+  const advice = adviceFor(args[0] ?? "");
+  if (advice) command.showSuggestionAfterError(false).showHelpAfterError(`(${advice})`);
   checkCommandLine(command, args, (line) => invocation.output.note(line));
   try {
     if (args[0] === COMPLETE) await complete(command, invocation, args.slice(1));
@@ -108,9 +110,13 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addTokens,
   ])
     add(command, invocation);
+  for (const each of command.commands) each.showHelpAfterError(`(${usageAdviceOf(each.name())})`);
   addHelp(command);
   return { command, invocation };
 }
+
+const usageAdviceOf = (name: string): string =>
+  `safefile help ${name} explains it${name === "rollback" ? "; a deployed site goes back by safefile releases --back" : ""}`;
 
 function usageFailure({ code, message }: CommanderError): Failure {
   // Without a command, commander shows the help in place of a message.

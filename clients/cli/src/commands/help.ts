@@ -18,7 +18,7 @@ const DAILY: Readonly<Record<string, readonly string[]>> = {
 export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Protect: {
     status: "tell whether a tree is safe",
-    capture: "record what other programs have written",
+    capture: "record other programs' files, now or on schedule",
     snapshot: "create, list or delete named states of trees",
     schedules: "list the schedules of captures",
     unschedule: "remove a schedule",
@@ -77,7 +77,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
   Operate: {
     jobs: "list, watch or cancel long-running jobs",
-    incidents: "list what went wrong",
+    incidents: "list alarms, and what else went wrong",
     report: "show the state of the cluster",
     health: "ask whether a replica serves",
     top: "show live what the replicas do",
@@ -115,6 +115,17 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
 export const summaryOf = (name: string): string | undefined =>
   Object.values(GROUPS).find((group) => Object.hasOwn(group, name))?.[name];
 
+/** Words that newcomers try as commands, and that no spelling leads from to the right one. */
+const GUESSES: ReadonlyMap<string, string> = new Map([
+  ["alarms", "`safefile incidents --unresolved` lists the open alarms"],
+  ["backup", "`safefile capture` stores a tree"],
+  ["rebuild", "`safefile-server rebuild` makes a lost volume anew from its mirror"],
+  ["schedule", "`safefile capture --every` stores a schedule"],
+  ["snapshots", "`safefile snapshot list` lists the snapshots"],
+]);
+
+export const adviceFor = (guess: string): string | undefined => GUESSES.get(guess);
+
 /** Call this after all commands are added: those added later would inherit the format. */
 export function addHelp(program: Command): void {
   program
@@ -132,7 +143,8 @@ export function addHelp(program: Command): void {
 function commandIn(parent: Command, name: string): Command {
   const found = parent.commands.find((each) => [each.name(), ...each.aliases()].includes(name));
   if (found) return found;
-  throw new CliError(`There is no command ${shownName(name)}; \`safefile help --all\` lists them.`, EXIT.usage);
+  const advice = adviceFor(name) ?? "`safefile help --all` lists them";
+  throw new CliError(`There is no command ${shownName(name)}; ${advice}.`, EXIT.usage);
 }
 
 function formatDaily(): string {

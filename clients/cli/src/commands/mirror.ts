@@ -4,7 +4,9 @@ import { mirrorStatus, pruneMirror, verifyMirror, waitForMirror } from "../mirro
 
 /** Adds `mirror` and its commands. */
 export function addMirror(program: Command, { connected }: Invocation): void {
-  const mirror = program.command("mirror").description("check or prune the second copy of the history");
+  const mirror = program
+    .command("mirror")
+    .description("check or prune the second copy of the history, which the replicas' setting mirrorUrl names");
   mirror
     .command("status")
     .description("show how far the mirror lags; fails if that is too far, or if shipping fails")

@@ -14,7 +14,7 @@ Examples:
   safefile restore notes.txt               # a deleted file or directory
   safefile restore notes.txt --revision 3  # an earlier revision
   safefile restore team --as-of 10:30 --dry-run
-  safefile restore team --snapshot nightly --delete-extra
+  safefile restore team --snapshot nightly --delete-extra --keep-times
 What a restore replaces or deletes stays as a revision.`;
 
 /** Adds the commands that bring many files back. */
