@@ -102,7 +102,8 @@ test("open files and pipes move with their directory, go with it, and are named 
     await run(0, "mv", "odd/a", "odd/b", ...way);
     assert.equal(inodes("b"), before);
     const said = await run(0, "cp", "-r", "odd/b", "odd/c", ...way);
-    assert.match(said, /odd\/b\/only\/pipe is a socket, pipe or device, and was not copied\n.*odd\/b\/pipe is a/);
+    const skipped = said.match(/\S+(?= is a socket, pipe or device, and was not copied$)/gm);
+    assert.deepEqual(skipped?.sort(), ["odd/b/only/pipe", "odd/b/pipe"]);
     assert.equal(`${shell("cd odd/c; echo * */*")}`, "only sub sub/1 sub/2 sub/3 sub/4 sub/5\n");
     assert.equal(`${shell("ls odd")}`, "b\nc\n");
     await run(0, "rm", "-r", "odd", ...way);
