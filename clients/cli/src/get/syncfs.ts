@@ -1,8 +1,11 @@
 /** Node has no syncfs(2). The program `sync` of coreutils and BusyBox has. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { access, constants, open } from "node:fs/promises";
+import { access, constants, open, statfs } from "node:fs/promises";
 import { onDisk } from "../names.js";
+
+/** The kernel passes syncfs(2) on to no ordinary FUSE server, such as that of GlusterFS or sshfs. */
+const FUSE_SUPER_MAGIC = 0x65735546;
 
 /** Flushes the file system of `directory`. Rejects with the reason that the program gives. */
 export async function syncfs(directory: string): Promise<void> {
@@ -21,7 +24,7 @@ export async function syncfs(directory: string): Promise<void> {
 
 /** Whether `syncfs` can flush `directory`. It tries the program on a file system that has nothing to flush. */
 export const canSyncfs = (directory: string): Promise<boolean> =>
-  Promise.all([access(onDisk(directory), constants.R_OK), syncfs("/proc")]).then(
-    () => true,
+  Promise.all([statfs(onDisk(directory)), access(onDisk(directory), constants.R_OK), syncfs("/proc")]).then(
+    ([{ type }]) => type !== FUSE_SUPER_MAGIC,
     () => false,
   );
