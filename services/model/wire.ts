@@ -161,7 +161,7 @@ export function toWire<Schema extends DescMessage>(schema: Schema, message: Mess
     writerOf(schema)(message as never);
     const encoded = Buffer.allocUnsafe(end);
     scratch.copy(encoded, 0, 0, end);
-    return encoded;
+    return new Uint8Array(encoded.buffer, encoded.byteOffset, end);
   } finally {
     [scratch, end] = [usual, 0];
   }
