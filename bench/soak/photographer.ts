@@ -39,7 +39,9 @@ export class Photographer {
   /** The volume that `patience` calls must have just the snapshots that were not deleted, each as it was at first. */
   async compareKept(patience: Patience): Promise<void> {
     const listed = await patience.call("", (client, signal) => client.snapshots.list("", { signal }));
-    const [due, found] = [this.kept, listed].map((all) => all.map(({ name }) => name).join(", "));
+    // A capture that finds many changes takes a precaution of its own.
+    const asked = listed.filter(({ role }) => !role);
+    const [due, found] = [this.kept, asked].map((all) => all.map(({ name }) => name).join(", "));
     if (due !== found) throw Violation.at("", `the snapshots ${due}`, `${found}`);
     for (const picture of this.kept) await this.compare(picture, patience);
   }
