@@ -85,10 +85,7 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   assert.equal(stateOf(tree), good);
 
   assert.match(await run(0, "incidents", "--unresolved"), new RegExp(`restore .*\n.*close-incident ${incidentId}`));
-  await capture(tree);
-  assert.match(await run(8, "status", `./${tree}`, "--check"), /is protected.*ALARM/s);
   await run(0, "close-incident", incidentId);
-  await run(0, "status", `./${tree}`, "--check");
   await client.closeIncident(incidentId);
   await capture(tree);
   assert.deepEqual([await alarmsOf(tree), await client.snapshots.list(tree)], [[], []]);

@@ -24,7 +24,7 @@ export const EXIT_CODES: readonly string[] = [
   "the service is unavailable; nothing was changed",
   "the outcome is unknown; repeat with the same --request-id",
   "done in part: entries were left out; each is named with the reason",
-  "status --check: something is not protected, or an alarm is open",
+  "status --check: something is not protected",
 ];
 
 /** An error of the command itself, with its exit code. */

@@ -26,7 +26,6 @@ const NONE_SEEN = "none that you may see";
 interface Part {
   readonly document: object;
   readonly lines: readonly string[];
-  readonly hasAlarm?: boolean;
 }
 
 const titled = (title: string, texts: readonly string[]): string[] =>
@@ -55,7 +54,6 @@ export async function safetyOf(context: CommandContext, path: string): Promise<P
   return {
     document: Object.assign({}, ...parts.map(({ document }) => document), { notKnown }),
     lines: parts.flatMap(({ lines }) => lines),
-    hasAlarm: parts.some(({ hasAlarm }) => hasAlarm),
   };
 }
 
@@ -165,7 +163,6 @@ async function alarmsPart(
   });
   return {
     document: { alarms: alarms.map(incidentDocument) },
-    hasAlarm: alarms.length > 0,
     lines: lines.length > 0 ? lines : titled("alarms", [mayAdminister ? "none is open" : NONE_SEEN]),
   };
 }

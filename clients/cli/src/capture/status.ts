@@ -48,7 +48,7 @@ export async function status(context: CommandContext, typed: string | undefined,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,
   );
-  return check && (!isProtected || safety.hasAlarm) ? EXIT.unprotected : EXIT.ok;
+  return check && !isProtected ? EXIT.unprotected : EXIT.ok;
 }
 
 /** `capture [PATH] --dry-run` */

@@ -48,7 +48,7 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .addOption(exclude())
     .addOption(excludeFrom())
     .option("-a, --all", "list every entry, and fold no directory")
-    .option("--check", "end with exit code 8 unless every entry is in the history and no alarm is open")
+    .option("--check", "end with exit code 8 unless every entry is in the history")
     .action(
       connected(async (context, path: string | undefined, flags: StatusFlags) => {
         invocation.exitCode = await status(context, path, flags);
