@@ -130,7 +130,7 @@ test("I8: changes that Redis lost by going back to an older state are indexed ag
     await dying.write("left", bytes("1"), { requestId: "late-left" });
     await setting.replicas[2]?.kill();
     await until("all is indexed", async () => (await ask(revisionsIn)) === 3 + 300 + 4);
-    await until("the dead one is ended", () => setting.replicas.some((each) => each.logs().includes("ended dead")));
+    await until("the dead one is ended", () => setting.replicas.some((each) => each.logs().includes("after dead")));
     told = await ask(dump);
   });
 
