@@ -116,7 +116,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
 }
 
 const usageAdviceOf = (name: string): string =>
-  `safefile help ${name} explains it${name === "rollback" ? "; a deployed site goes back by safefile releases --back" : ""}`;
+  `for its options, run safefile help ${name}${name === "rollback" ? "; a deployed site goes back by safefile releases --back" : ""}`;
 
 function usageFailure({ code, message }: CommanderError): Failure {
   // Without a command, commander shows the help in place of a message.
