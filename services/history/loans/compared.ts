@@ -45,7 +45,7 @@ export async function compared(
     const loan = delta.end();
     return { loan, own: () => (ownBytes <= HELD_BYTES_MAX ? held : ownIn(read(), loan)) };
   } catch (error) {
-    // Whoever stores the content whole meets its damage again, and knows what to do.
+    // The caller then stores the content whole, meets its damage again, and knows what to do.
     if (error instanceof NoLoanError || error instanceof ContentCorruptError) return undefined;
     throw error;
   }

@@ -109,7 +109,7 @@ class Blocks {
     if (known) return known;
     const reading = this.packs.file(pack).then((file) => file.read(file.blocks[block]!));
     this.kept.set(key, reading);
-    // Whoever waits for the block reports the failure.
+    // The caller that awaits the block reports the failure.
     reading.catch(() => this.kept.delete(key));
     return reading;
   }
