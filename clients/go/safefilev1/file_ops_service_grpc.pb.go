@@ -79,7 +79,8 @@ type FileOpsServiceClient interface {
 	DeleteFile(ctx context.Context, in *DeleteFileRequest, opts ...grpc.CallOption) (*DeleteFileResponse, error)
 	// Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
 	// ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-	// than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+	// than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+	// time. LIMIT_EXCEEDED above 125,000.
 	// A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
 	MoveFile(ctx context.Context, in *MoveFileRequest, opts ...grpc.CallOption) (*MoveFileResponse, error)
 	// Copies a file or a link, or one of its revisions, within its volume. The same errors as MoveFile.
@@ -345,7 +346,8 @@ type FileOpsServiceServer interface {
 	DeleteFile(context.Context, *DeleteFileRequest) (*DeleteFileResponse, error)
 	// Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
 	// ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-	// than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+	// than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+	// time. LIMIT_EXCEEDED above 125,000.
 	// A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
 	MoveFile(context.Context, *MoveFileRequest) (*MoveFileResponse, error)
 	// Copies a file or a link, or one of its revisions, within its volume. The same errors as MoveFile.

@@ -211,7 +211,8 @@ class FileOpsServiceServicer:
     def MoveFile(self, request, context):
         """Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
         ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-        than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+        than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+        time. LIMIT_EXCEEDED above 125,000.
         A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -72,7 +72,8 @@ class FileOpsServiceStub:
     MoveFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.MoveFileRequest, _file_ops_service_pb2.MoveFileResponse]
     """Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
     ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-    than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+    than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+    time. LIMIT_EXCEEDED above 125,000.
     A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
     """
     CopyFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.CopyFileRequest, _file_ops_service_pb2.CopyFileResponse]
@@ -143,7 +144,8 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     MoveFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.MoveFileRequest, _file_ops_service_pb2.MoveFileResponse]  # type: ignore[assignment]
     """Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
     ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-    than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+    than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+    time. LIMIT_EXCEEDED above 125,000.
     A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
     """
     CopyFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.CopyFileRequest, _file_ops_service_pb2.CopyFileResponse]  # type: ignore[assignment]
@@ -271,7 +273,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_file_ops_service_pb2.MoveFileResponse, _abc.Awaitable[_file_ops_service_pb2.MoveFileResponse]]:
         """Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
         ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-        than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+        than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+        time. LIMIT_EXCEEDED above 125,000.
         A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
         """
 

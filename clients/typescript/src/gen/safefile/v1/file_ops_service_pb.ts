@@ -2105,7 +2105,8 @@ export const FileOpsService: GenService<{
   /**
    * Moves a file, link or directory within its volume, atomically. PATH_NOT_FOUND when the source is missing,
    * ALREADY_EXISTS when the target exists and must not be replaced. A directory moves as one transaction. With more
-   * than 1,000 entries that is a large one, as in TreeService, so give the call time. LIMIT_EXCEEDED above 125,000.
+   * than 64 entries that is usually a large one, as in TreeService, and with more than 1,000 always, so give the call
+   * time. LIMIT_EXCEEDED above 125,000.
    * A file keeps its inode, or `warnings` of the result says why not. Sockets, pipes and devices move with their directory.
    *
    * @generated from rpc safefile.v1.FileOpsService.MoveFile
