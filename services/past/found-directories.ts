@@ -2,12 +2,19 @@ import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { Files } from "../read/query/files.js";
+import { OldNames } from "../volume/scan/old-names.js";
+import type { Volume } from "../volume/volume.js";
 
 /** What a planner has found at the paths of directories. It looks once at each, and not at all below a missing one. */
 export class FoundDirectories {
   private readonly found = new Map<FilePath, Promise<FileInfo | undefined>>();
+  private readonly files: Pick<Files, "peekAll">;
+  private readonly oldNames: OldNames | undefined;
 
-  constructor(private readonly files: Pick<Files, "peekAnyway" | "peekAll">) {}
+  constructor({ files, volume }: { readonly files: Pick<Files, "peekAll">; readonly volume: Volume }) {
+    this.files = files;
+    this.oldNames = volume.keepsOldNames ? new OldNames(volume) : undefined;
+  }
 
   /** Undefined for nothing; otherwise an entry of any type. */
   at(path: FilePath): Promise<FileInfo | undefined> {
@@ -27,11 +34,21 @@ export class FoundDirectories {
     const byParent = [...Map.groupBy(paths, parentOf)];
     const found = await allOf(byParent.map(([parent]) => this.isThere(parent)));
     const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));
-    const lives = await this.files.peekAll(possible);
+    const lives = await this.peekAll(possible);
     return new Map(possible.map((path, at) => [path, lives[at]]));
   }
 
   private async look(path: FilePath): Promise<FileInfo | undefined> {
-    return (await this.isThere(parentOf(path))) ? await this.files.peekAnyway(path) : undefined;
+    return (await this.isThere(parentOf(path))) ? (await this.peekAll([path]))[0] : undefined;
+  }
+
+  /** A restore must not take a file for present that another host has renamed, and then delete it by its new name. */
+  private async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
+    const { files, oldNames } = this;
+    const lives = await files.peekAll(paths);
+    if (!oldNames) return lives;
+    return await allOf(
+      paths.map(async (path, at) => (lives[at] && (await oldNames.drop(path)) ? undefined : lives[at])),
+    );
   }
 }

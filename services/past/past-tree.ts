@@ -76,7 +76,7 @@ export class PastTree {
     private readonly point: Point | undefined,
     /** Whether the answers go back to their own paths. Then a directory that is there needs no description. */
     private readonly isInPlace: boolean,
-    private readonly directories = new FoundDirectories(parts.files),
+    private readonly directories = new FoundDirectories(parts),
   ) {
     this.moved = new MovedDirectories(parts.volume, point?.timeMs ?? Number.POSITIVE_INFINITY);
   }

@@ -42,7 +42,7 @@ export class TreeLayout {
     private readonly dependencies: RestoreDependencies,
     private readonly intents: Intents,
     private readonly rules: LayoutRules,
-    private readonly directories = new FoundDirectories(dependencies.files),
+    private readonly directories = new FoundDirectories(dependencies),
   ) {}
 
   /** Returns all steps, in the order of their waves. */

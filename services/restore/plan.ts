@@ -45,7 +45,7 @@ export class Planner {
     private readonly onExamined: (count: number) => void,
   ) {
     this.intents = new Intents(dependencies, job);
-    this.directories = new FoundDirectories(dependencies.files);
+    this.directories = new FoundDirectories(dependencies);
   }
 
   async run(): Promise<RestorePlan> {

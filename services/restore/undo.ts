@@ -18,6 +18,7 @@ import { FoundDirectories } from "../past/found-directories.js";
 import type { Held } from "../past/held.js";
 import { ignoreUnknown } from "../past/past-tree.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
+import { OldNames } from "../volume/scan/old-names.js";
 import { recordOf } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
@@ -47,6 +48,7 @@ export class Undo {
   private readonly hardLinks = new HardLinks();
   /** The times that directories had before the cause. */
   private readonly times = new Map<FilePath, bigint>();
+  private readonly oldNames: OldNames;
   private capture: UndoCapture | undefined;
 
   constructor(
@@ -56,6 +58,7 @@ export class Undo {
     private readonly stop: AbortSignal,
   ) {
     this.globs = new TreeGlobs(job.request);
+    this.oldNames = new OldNames(dependencies.volume);
   }
 
   async plan(onPath: () => void): Promise<Omit<RestorePlan, "before">> {
@@ -86,7 +89,7 @@ export class Undo {
 
   /** A directory to which a capture has given no new time still has the old one, and keeps it. */
   private timesAfter(steps: readonly Step[]) {
-    const directories = new FoundDirectories(this.dependencies.files);
+    const directories = new FoundDirectories(this.dependencies);
     const liveTimeOf = async (path: FilePath) => {
       const live = this.capture && (await directories.at(path));
       return live?.type === "directory" ? live.mtimeNs : undefined;
@@ -255,7 +258,7 @@ export class Undo {
     // A directory that was made as the parent of a file has no revision until it is removed.
     const type = oldest.kind === "REMOVE_DIRECTORY" || oldest.before ? "directory" : typeOf(before);
     if (type === "" && typeOf(head.held) === "") return undefined;
-    const live = await this.dependencies.files.peek(path);
+    const live = await this.liveAt(path);
     if (!isLeftBy(head, live)) return left(idle(path), "another program changed it afterwards");
     if (this.capture && !history.before(oldest) && !(await this.capture.wasAbsent(path, oldest.recordedMs ?? 0)))
       return left(idle(path), UNPROVEN);
@@ -280,9 +283,14 @@ export class Undo {
 
   /** Removes a directory that the restore made as a parent, without a revision. */
   private async withoutParent(path: FilePath): Promise<Step[]> {
-    const live = await this.dependencies.files.peek(path);
+    const live = await this.liveAt(path);
     if (live?.type !== "directory" || (await this.isMadeOnPurpose(path))) return [];
     return [removal(live, await this.newest(path))];
+  }
+
+  private async liveAt(path: FilePath): Promise<FileInfo | undefined> {
+    const live = await this.dependencies.files.peek(path);
+    return live && (await this.oldNames.drop(path)) ? undefined : live;
   }
 
   private readonly newest = async (path: FilePath): Promise<number> =>

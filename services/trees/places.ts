@@ -4,6 +4,7 @@ import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights, withMode
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { peekAnew } from "../read/query/tree.js";
+import { OldNames } from "../volume/scan/old-names.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
 import { FilePermissions, isUnowned, own } from "../write/pipeline/rights.js";
 import type { Intents } from "./intents.js";
@@ -39,12 +40,14 @@ export class Places {
   /** The paths that could not get their owner or group. */
   readonly unowned = new Set<FilePath>();
   private readonly known = new Map<string, Promise<Place>>();
+  readonly oldNames: OldNames;
 
   constructor(
     private readonly volume: Volume,
     private readonly intents: Intents,
     private readonly workplace: Workplace | undefined,
   ) {
+    this.oldNames = new OldNames(volume);
     const rights = async (directory: string) => (await this.of(directory)).rights;
     this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
   }
@@ -75,7 +78,8 @@ export class Places {
     if (path === "") return { staged: undefined, mode: 0, rights: (await volume.rights(path)) as DirectoryRights };
     const parent = await this.of(parentOf(path));
     const intent = this.intents.at(path);
-    const stat = parent.staged === undefined ? await peekAnew(volume, path) : undefined;
+    const found = parent.staged === undefined ? await peekAnew(volume, path) : undefined;
+    const stat = found && (await this.oldNames.drop(path)) ? undefined : found;
     const rights = stat?.type === "directory" && (await volume.rights(path));
     if (stat && rights) return this.kept(path, stat, rights, intent, parent);
     if (stat && stat.type !== "directory" && !intent?.replacesType)

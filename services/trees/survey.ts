@@ -78,7 +78,8 @@ export class Survey {
       return { ...(await this.removal(intent)), place: undefined, moved: undefined, origin: undefined };
     const { path, source, movedFrom } = intent;
     const isMissing = (await this.places.of(parentOf(path))).staged !== undefined;
-    const base = await this.bases.of(path, isMissing, intent.precondition.etag);
+    const found = await this.bases.of(path, isMissing, intent.precondition.etag);
+    const base = found.stat && (await this.places.oldNames.drop(path)) ? await this.bases.of(path, true) : found;
     checkPreconditions(asIntent(intent), foundOf(base));
     const leaving = movedFrom && this.intents.at(movedFrom.path);
     const moved = leaving?.isMovedAway ? await this.removal(leaving) : undefined;

@@ -1,17 +1,53 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
-import type { Volume } from "../volume.js";
+import { pool } from "../pool.js";
+import { codeOf, unless, type Volume } from "../volume.js";
 
-/** Tells the names that a rename at another host has left in this host's cache (`Volume.keepsOldNames`). Listings lack them. */
+/** The client's copy of a file's attributes lasts for up to two ticks of its clock, which counts seconds. */
+const FORGET_MS_MAX = 3_000;
+const FORGET_STEP_MS = 20;
+
+/**
+ * The names that a rename at another host has left in this host's cache (`Volume.keepsOldNames`). GlusterFS answers a
+ * lookup by itself while it has fresh attributes of the file that the name once had, and each use of the new name keeps
+ * those fresh. Listings lack the old names. An instance lists each directory once, so it serves one piece of work.
+ */
 export class OldNames {
   private readonly listings = new Map<string, Promise<ReadonlySet<string> | undefined>>();
 
-  constructor(private readonly volume: Pick<Volume, "keepsOldNames" | "listLive">) {}
+  constructor(private readonly volume: Pick<Volume, "keepsOldNames" | "listLive" | "locate" | "control">) {}
 
   /** Whether the name, or that of a directory above it, is in no listing. */
   async has(path: FilePath | ""): Promise<boolean> {
-    if (path === "" || !this.volume.keepsOldNames) return false;
+    return (await this.unlisted(path)) !== undefined;
+  }
+
+  /** For a path at which a look has found something. True if that was by an old name, which this host has now forgotten. */
+  async drop(path: FilePath): Promise<boolean> {
+    const old = await this.unlisted(path);
+    if (old === undefined) return false;
+    const untilMs = performance.now() + FORGET_MS_MAX;
+    for (; performance.now() < untilMs; await sleep(FORGET_STEP_MS)) if (!(await this.isFound(old))) return true;
+    // The name is younger than the listing.
+    this.listings.delete(parentOf(old));
+    return false;
+  }
+
+  /** The topmost name on the way to `path` that its directory does not list. */
+  private async unlisted(path: FilePath | ""): Promise<FilePath | undefined> {
+    if (path === "" || !this.volume.keepsOldNames) return undefined;
     const parent = parentOf(path) as FilePath | "";
-    return (await this.has(parent)) || (await this.namesIn(parent))?.has(baseNameOf(path)) === false;
+    const above = await this.unlisted(parent);
+    return above ?? ((await this.namesIn(parent))?.has(baseNameOf(path)) === false ? path : undefined);
+  }
+
+  /**
+   * Looks a name up past the kernel's cache, as Linux does for the target of a link. No link is made, because a directory
+   * cannot have one. Once such a lookup reaches the server, kernel and client drop the name.
+   */
+  private async isFound(path: FilePath): Promise<boolean> {
+    await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
+    return live !== undefined && (await pool.link(this.volume.control("").at, live.at).catch(codeOf)) === "EEXIST";
   }
 
   /** Undefined for a directory that cannot be listed. That proves nothing, and the walk reports it. */

@@ -5,7 +5,7 @@ import type { Content } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { hasContent, typeOfContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type Check, type Intent, isGuarded, stagesLink } from "../../model/operation-request.js";
+import { type Check, type Intent, isCreateOnly, isGuarded, stagesLink } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import {
@@ -22,6 +22,7 @@ import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
+import { OldNames } from "../../volume/scan/old-names.js";
 import type { Outside } from "../../volume/scan/steady-read.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
@@ -31,7 +32,7 @@ import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
-import type { Prepared } from "./prepare.js";
+import type { Prepared, PreparedPath } from "./prepare.js";
 import { checkType, directionOf } from "./validate.js";
 
 export interface BackupLimits {
@@ -177,9 +178,14 @@ export class Backup {
   ): Promise<PathBase> {
     const { path } = intent;
     const look = prepared.paths[part]?.look;
-    const proven = look && prepared.areLooksProven && this.provenBy(look.stat, head);
+    const isOldName = await this.dropsOldName(intent, look);
+    const proven = look && !isOldName && prepared.areLooksProven && this.provenBy(look.stat, head);
     if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared);
-    const found = await this.find(path, head, look?.live && { live: look.live, stat: look.stat });
+    const found = await this.find(
+      path,
+      head,
+      look?.live && !isOldName ? { live: look.live, stat: look.stat } : undefined,
+    );
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
     if (live && isOnly && live !== look?.live) locked.held.use(live);
@@ -191,6 +197,14 @@ export class Backup {
       // A transaction may have too many files to keep them open. Publishing locates them again.
       if (!isOnly) await live?.[Symbol.asyncDispose]();
     }
+  }
+
+  /** A new entry is not refused for a name that only this host's cache still has. */
+  private async dropsOldName(intent: Intent, look: PreparedPath["look"]): Promise<boolean> {
+    const { volume } = this;
+    if (!volume.keepsOldNames || !isCreateOnly(intent)) return false;
+    const stat = look ? look.stat : await unless(["ENOENT"], volume.peek(intent.path));
+    return stat !== undefined && (await new OldNames(volume).drop(intent.path));
   }
 
   /** What a look proves by itself while no rival has published. Undefined when the file has to be located and compared. */

@@ -20,6 +20,14 @@ export const trees: Chapter = {
     await shows("site", first);
   },
 
+  "sync puts back what a program of another host has renamed": async ({ run, shell, outside, shows, localTree }) => {
+    await shell("mkdir -p notes/full notes/empty; echo a > notes/a; echo b > notes/full/b");
+    await run("sync notes notes");
+    await outside("notes", "for name in *; do mv $name $name.old; done");
+    await run("sync notes notes --delete");
+    await shows("notes", await localTree("notes"));
+  },
+
   "releases are deployed and switched back": async ({ run, shell, shows, localTree }) => {
     await shell("cp -a ../small app");
     const first = await localTree("app");
