@@ -40,6 +40,7 @@ import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
 import { LargeTransactions } from "../trees/large-transactions.js";
 import type { ExpendableFiles } from "../volume/expendable.js";
+import { VolumeFiller } from "../volume/fill/filler.js";
 import type { Host } from "../volume/process.js";
 import { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
@@ -293,6 +294,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const stages = { lock, backup, recover };
   const captures: Captures = new Captures({ ...historyParts, history, revisions, clock, index, announcer, stages });
   const managed = new ManagedPaths(index, tails, revisions);
+  VolumeFiller.watch(volume, listener.warn);
   const large = new LargeTransactions({
     ...historyParts,
     ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },

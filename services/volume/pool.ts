@@ -137,6 +137,9 @@ export function some(bytesWritten: number): number {
   return bytesWritten;
 }
 
+/** Errors of an owner that this process may not give. EINVAL: its user namespace does not map the id. */
+export const NOT_GIVEN = ["EPERM", "EINVAL"];
+
 /**
  * Gives away an open file, as far as this process may: only root may give it to another user, and others only to a
  * group that they belong to. Returns whether the group is the one that was wanted.
@@ -147,7 +150,7 @@ export async function give(fd: number, { uid, gid }: FileOwner): Promise<boolean
       await pool.fchown(fd, user, gid);
       return true;
     } catch (error) {
-      if (codeOf(error) !== "EPERM") throw error;
+      if (!NOT_GIVEN.includes(codeOf(error) ?? "")) throw error;
     }
   return false;
 }

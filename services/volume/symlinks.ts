@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { promisify } from "node:util";
 import { sameBytes } from "../model/content.js";
 import { atPath, onDisk } from "./on-disk.js";
-import { NOTHING } from "./pool.js";
+import { NOT_GIVEN, NOTHING } from "./pool.js";
 import { counted } from "./pulse.js";
 import { again, steady } from "./steady.js";
 import { setTimeAt } from "./times.js";
@@ -29,8 +29,8 @@ export async function makeLink(
     if (!found || !sameBytes(found, target)) throw error;
   });
   // Only root may give it to another user. Others may still give it to a group of theirs.
-  if (owner && !(await succeeded(lchown(path, owner.uid, owner.gid), ["EPERM"])))
-    await succeeded(lchown(path, -1, owner.gid), ["EPERM"]);
+  if (owner && !(await succeeded(lchown(path, owner.uid, owner.gid), NOT_GIVEN)))
+    await succeeded(lchown(path, -1, owner.gid), NOT_GIVEN);
   await setTimeAt(path, mtimeNs);
   return await steady.lstat(path);
 }

@@ -1,15 +1,15 @@
-/** Synchronous calls of the file system. Only the volume's thread makes them. */
+/** Synchronous calls of the file system. The event loop makes none of them. */
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import type { Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync, readXattrsSync } from "./native.js";
 import { onDisk } from "./on-disk.js";
-import { NOTHING, some } from "./pool.js";
+import { NOT_GIVEN, NOTHING, some } from "./pool.js";
 import { ACL, toRights } from "./rights.js";
 import { toStat } from "./stat.js";
 import { setTimeSync } from "./times.js";
-import { codeOf, type Inspected, type Stat, USER, XATTR_BYTES_MAX } from "./volume.js";
+import { codeOf, DurabilityError, type Inspected, type Stat, USER, XATTR_BYTES_MAX } from "./volume.js";
 
 /** As `unless`, for a synchronous call. */
 export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
@@ -18,6 +18,15 @@ export function unlessCode<T>(codes: readonly string[], call: () => T): T | unde
   } catch (error) {
     if (codes.includes(codeOf(error) ?? "")) return undefined;
     throw error;
+  }
+}
+
+/** Runs a call whose failure may mean that written bytes are lost. */
+export function durably(call: (fd: number) => void, fd: number): void {
+  try {
+    call(fd);
+  } catch (error) {
+    throw new DurabilityError(error);
   }
 }
 
@@ -76,28 +85,32 @@ export function readAtSync(
   return into.subarray(0, done);
 }
 
-/** The buffer that `inspect` reads into. Its bytes never leave this thread. */
-let inspected = Buffer.alloc(0);
+let scratch = Buffer.alloc(0);
+
+/** Reads the first bytes of a file into a buffer that the next call overwrites. Only copies of it may leave this thread. */
+export function readScratchSync(fd: number, sizeBytes: number): Buffer {
+  if (scratch.length < sizeBytes) scratch = Buffer.allocUnsafeSlow(sizeBytes);
+  return readAtSync(fd, sizeBytes, 0, scratch);
+}
 
 export function inspectSync(fd: number, sizeBytes: number): Inspected {
-  if (inspected.length < sizeBytes) inspected = Buffer.allocUnsafeSlow(sizeBytes);
-  const sha256 = hash("sha256", readAtSync(fd, sizeBytes, 0, inspected), "binary");
+  const sha256 = hash("sha256", readScratchSync(fd, sizeBytes), "binary");
   // By way of a string, which spares the digest an allocation of its own.
   return { stat: statOfSync(fd), sha256: Buffer.from(sha256, "latin1") };
 }
 
 /** As `give`. */
 function giveSync(fd: number, uid: number, gid: number): void {
-  const isGiven = unlessCode(["EPERM"], () => fs.fchownSync(fd, uid, gid) ?? true);
-  if (!isGiven) unlessCode(["EPERM"], () => fs.fchownSync(fd, -1, gid));
+  const isGiven = unlessCode(NOT_GIVEN, () => fs.fchownSync(fd, uid, gid) ?? true);
+  if (!isGiven) unlessCode(NOT_GIVEN, () => fs.fchownSync(fd, -1, gid));
 }
 
-/** Writes the content of an empty file. Blocks of zeros become holes. */
-export function writeContentSync(fd: number, bytes: Uint8Array): void {
+/** Appends to a file that ends at `offset`. Blocks of zeros become holes. */
+export function writeContentSync(fd: number, bytes: Uint8Array, offset = 0): void {
   let end = 0;
-  for (const [from, to] of dataIn(bytes, 0))
-    for (end = from; end < to; ) end += some(fs.writeSync(fd, bytes, end, to - end, end));
-  if (end < bytes.length) fs.ftruncateSync(fd, bytes.length);
+  for (const [from, to] of dataIn(bytes, offset))
+    for (end = from; end < to; ) end += some(fs.writeSync(fd, bytes, end, to - end, offset + end));
+  if (end < bytes.length) fs.ftruncateSync(fd, offset + bytes.length);
 }
 
 /** `Calls.fill`. */

@@ -6,6 +6,7 @@ import { isChangeableSync } from "./dry-run.js";
 import { CREATE, openBeneathSync, writeBackSync } from "./native.js";
 import { onDisk, spelledNamesSync } from "./on-disk.js";
 import {
+  durably,
   fillSync,
   lookSync,
   releaseSync,
@@ -14,16 +15,7 @@ import {
   unlessCode,
   writeContentSync,
 } from "./sync-calls.js";
-import { type Direction, DurabilityError, type Inspected, type Name, type Stat } from "./volume.js";
-
-/** Runs a call whose failure may mean that written bytes are lost. */
-function durably(call: (fd: number) => void, fd: number): void {
-  try {
-    call(fd);
-  } catch (error) {
-    throw new DurabilityError(error);
-  }
-}
+import type { Direction, Inspected, Name, Stat } from "./volume.js";
 
 export class SyncFile implements DiskFile {
   constructor(readonly fd: number) {}

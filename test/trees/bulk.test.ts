@@ -6,11 +6,15 @@ import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import type { LargeChange, TreeIntent, Whole } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/path.js";
+import { Threads } from "../../services/model/threads.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
 import { VolumeFiller } from "../../services/volume/fill/filler.js";
-import type { Name } from "../../services/volume/volume.js";
-import { type Core, refusal, World } from "../support/core.js";
+import { pool } from "../../services/volume/pool.js";
+import { DurabilityError, type Name } from "../../services/volume/volume.js";
+import { type Core, ioError, refusal, World } from "../support/core.js";
+import { aclOf } from "../support/rights.js";
 import { checkRetry, checkWhole, deploy, prepare, submit } from "./course.js";
+import { beforeFillerCalls } from "./filler-calls.js";
 
 const MIB = 1024 * 1024;
 const TIME_NS = 1_500_000_000_123_456_789n;
@@ -26,6 +30,7 @@ const FILES: Record<string, Buffer> = {
 
 async function start(t: TestContext, volumeKind: "local" | "network" = "local") {
   const world = await World.start(t);
+  t.after(() => beforeFillerCalls(() => undefined));
   const core = await world.core({ isUnwrapped: true, config: { volumeKind } });
   const large = (change: Partial<LargeChange>) => submit(core, { intents: [], large: { intents: [], ...change } }, "");
   const whole = (action: "move" | "copy", path: string, target: string) =>
@@ -92,6 +97,35 @@ for (const kind of ["local", "network"] as const)
     if (kind === "local") assert.deepEqual(singly, ["large", "large"]);
   });
 
+for (const kind of ["local", "network"] as const)
+  test(`a restored file gets its special bits and its ACL on a ${kind} volume`, async (t) => {
+    const { core, large, at } = await start(t, kind);
+    const owner = { uid: process.getuid!(), gid: process.getgid!() };
+    const acl = aclOf([
+      ["owner", 7],
+      ["user", 4, 1234],
+      ["group", 0],
+      ["mask", 5],
+      ["others", 0],
+    ]);
+    const inline = FILES.tiny!;
+    const bytes = { sha256: hash("sha256", inline, "buffer"), sizeBytes: inline.length, body: { inline } };
+    const find = async () => ({ ...bytes, mode: 0o750, specialBits: 0o4000, owner, acl, xattrs: {} });
+    const path = "a/program" as FilePath;
+    const source = { from: "revision" as const, path, revision: 1, sizeBytes: inline.length, find };
+    await large({ intents: [{ path, kind: "RESTORE", source, mode: 0o750, precondition: ANYTHING }] });
+    assert.equal(fs.statSync(at(path)).mode & 0o7777, 0o4750, "the mode is wrong");
+    assert(acl.equals((await core.volume.examine(path, 0))!.acl), "the ACL is wrong");
+  });
+
+test("the single calls, like the thread, do without an owner that the user namespace does not map", async (t) => {
+  const { large } = await start(t, "network");
+  t.mock.method(pool, "fchown", () => Promise.reject(ioError("EINVAL")));
+  const { intents, read } = sending("a", { tiny: FILES.tiny! });
+  const { unowned } = await large({ intents: [{ ...intents[0]!, owner: { uid: 1234, gid: 1234 } }], read });
+  assert(unowned?.has("a/tiny" as FilePath));
+});
+
 test("the deploy of the tests with kills and power cuts comes out the same on the thread", async (t) => {
   const { core } = await start(t);
   await prepare(core);
@@ -105,6 +139,59 @@ test("I6: bytes that do not read back with their digest fail the transaction", a
   sent.all[150]! ^= 1;
   const { reason, message } = await refusal(large(change));
   assert.deepEqual([reason, message.includes("a/d/small"), fs.existsSync(at("a"))], ["CHECKSUM_MISMATCH", true, false]);
+});
+
+test("I6: so do bytes that the volume has spoiled", async (t) => {
+  const { large, at } = await start(t);
+  beforeFillerCalls((line) => {
+    const [, staged] = /^filler read (.*\/small)$/.exec(line) ?? [];
+    if (staged) fs.chmodSync(staged, 0o600);
+    if (staged) fs.writeFileSync(staged, "spoiled", { flag: "r+" });
+  });
+  const { reason } = await refusal(large(sending("a", FILES)));
+  assert.deepEqual([reason, fs.existsSync(at("a"))], ["CHECKSUM_MISMATCH", false]);
+});
+
+test("the single calls repeat the steps that fail, and the log tells once when that goes on", async (t) => {
+  const { core, large, at } = await start(t);
+  beforeFillerCalls((line) => line.startsWith("filler write") && "fail");
+  await large(sending("few", { one: FILES.tiny! }));
+  assert.deepEqual(core.logged, []);
+  await large(sending("a", Object.fromEntries(Array.from({ length: 140 }, (_, name) => [name, FILES.tiny!]))));
+  assert.deepEqual([core.logged, core.left], [["stage: Error: EIO: i/o error, write"], []]);
+  for (const name of ["few/one", "a/0", "a/139"]) assert(FILES.tiny!.equals(fs.readFileSync(at(name))), name);
+});
+
+test("a thread that cannot start costs only time, and one line in the log", async (t) => {
+  const { core, large, whole, at } = await start(t);
+  t.mock.method(Threads.prototype, "run", () => Promise.reject(ioError("EMFILE")));
+  await large(sending("a", { tiny: FILES.tiny! }));
+  await whole("move", "a", "b");
+  assert.deepEqual([fs.readFileSync(at("b/tiny")), fs.existsSync(at("a"))], [FILES.tiny, false]);
+  assert.match(core.logged.join("\n"), /^\w+: Error: EMFILE$/);
+});
+
+test("I10: a close that fails on the thread stops the replica, and the single calls do not repeat it", async (t) => {
+  const { core, large, at } = await start(t);
+  beforeFillerCalls((line) => /^filler close .*\/small$/.test(line) && "fail");
+  const { reason } = await refusal(large(sending("a", FILES)));
+  assert.deepEqual([reason, fs.existsSync(at("a"))], ["VOLUME_UNAVAILABLE", false]);
+  assert.match(String((core.left[0] as Error).cause), /EIO: i\/o error, close/);
+});
+
+test("I1: the staged files are flushed before the commit", async (t) => {
+  const { core, large } = await start(t);
+  const { volume, archive } = core;
+  const syncAll = volume.syncAll.bind(volume);
+  const seen: string[] = [];
+  beforeFillerCalls(() => seen.push("staged"));
+  t.mock.method(volume, "syncAll", () => {
+    seen.push(`flushed while ${archive.manifests.known.manifest.claims?.[0]?.state}`);
+    return syncAll();
+  });
+  await large(sending("a", { tiny: FILES.tiny! }));
+  assert(seen.includes("staged"));
+  assert(seen.lastIndexOf("flushed while staging") > seen.lastIndexOf("staged"), "no flush precedes the commit");
 });
 
 test("I4: a moved file that has got other bytes or rights, with its size and time, is kept before it is replaced", async (t) => {
@@ -139,6 +226,17 @@ test("the volume is flushed while many files are staged, and not only at the end
   const bytes = randomBytes(MIB);
   await large(sending("b", Object.fromEntries(Array.from({ length: 17 }, (_, at) => [at, bytes]))));
   assert.equal(flushes.mock.callCount(), 2 * usual + 2);
+});
+
+test("I10: a flush that fails during the staging fails the transaction, though the next one would succeed", async (t) => {
+  const { core, large, at } = await start(t);
+  await large(sending("a", { one: Buffer.from("1") }));
+  const { mock } = t.mock.method(core.volume, "syncAll");
+  mock.mockImplementationOnce(() => Promise.reject(new DurabilityError(ioError("EIO"))));
+  const bytes = randomBytes(MIB);
+  const files = Object.fromEntries(Array.from({ length: 9 }, (_, name) => [name, bytes]));
+  const { reason } = await refusal(large(sending("b", files)));
+  assert.deepEqual([reason, fs.existsSync(at("b"))], ["VOLUME_UNAVAILABLE", false]);
 });
 
 test("I12: the thread leaves what has changed since the look, and follows no link", async (t) => {

@@ -1,6 +1,7 @@
 import { constants } from "node:fs";
 import { availableParallelism } from "node:os";
 import { Threads } from "../../model/threads.js";
+import { failed } from "../handle.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";
 import { pool } from "../pool.js";
@@ -9,7 +10,9 @@ import { isSpending } from "../spending.js";
 import { unpackStat } from "../stat.js";
 import { type ThreadVolume, threadVolumes } from "../thread.js";
 import type { Stat, Volume } from "../volume.js";
+import { Fallbacks, type Warn } from "./fallbacks.js";
 import type {
+  Answered,
   Filled,
   FillJob,
   FillStep,
@@ -93,6 +96,8 @@ export interface Look {
 /** The event loop needs a core, too, and cannot keep more threads busy. */
 const shared = threadsOf(availableParallelism() > 2 ? 2 : 1, JOBS_AHEAD_MAX);
 
+const fallbacks = new WeakMap<ThreadVolume, Fallbacks>();
+
 const digestOf = (text: string | undefined): Buffer | undefined =>
   text === undefined ? undefined : Buffer.from(text, "latin1");
 
@@ -102,16 +107,26 @@ const digestOf = (text: string | undefined): Buffer | undefined =>
  * answer. The caller then makes the single calls of `Volume`, which know each error, read-only directories and the reserve.
  */
 export class VolumeFiller {
-  private constructor(private readonly volume: Pick<ThreadVolume, "root" | "control">) {}
+  private readonly directories: Pick<ThreadVolume, "root" | "control">;
+
+  private constructor(private readonly volume: ThreadVolume) {
+    this.directories = { root: volume.root, control: volume.control };
+  }
 
   /** Undefined for a network volume, where the single calls wait side by side, and for a simulated or wrapped one. */
   static of(volume: Volume): VolumeFiller | undefined {
     const local = isSpending() ? undefined : threadVolumes.get(volume);
-    return local && new VolumeFiller({ root: local.root, control: local.control });
+    return local && new VolumeFiller(local);
+  }
+
+  /** From now on `warn` learns when the jobs for `volume` keep failing. */
+  static watch(volume: Volume, warn: Warn): void {
+    const local = threadVolumes.get(volume);
+    if (local) fallbacks.set(local, new Fallbacks(warn));
   }
 
   async look(steps: readonly LookStep[]): Promise<(Look | undefined)[]> {
-    return (await this.run<PackedLook>({ to: "look", ...this.volume, steps })).map(
+    return (await this.run<PackedLook>({ to: "look", ...this.directories, steps })).map(
       (each) => each && { stat: each[0] && unpackStat(each[0]), isChangeable: each[1], sha256: digestOf(each[2]) },
     );
   }
@@ -127,17 +142,24 @@ export class VolumeFiller {
       return arena.subarray(end - part.length, end);
     };
     const steps = given.map((step) => (step.is === "file" ? { ...step, bytes: step.bytes.map(copyOf) } : step));
-    return (await this.run<PackedMade>({ to: "stage", ...this.volume, steps })).map(
+    return (await this.run<PackedMade>({ to: "stage", ...this.directories, steps })).map(
       (each) => each && { stat: unpackStat(each[0]), sha256: digestOf(each[1]), bytes: each[2] },
     );
   }
 
   remove(steps: readonly Removal[]): Promise<(Removed | undefined)[]> {
-    return this.run({ to: "remove", ...this.volume, steps });
+    return this.run({ to: "remove", ...this.directories, steps });
   }
 
-  /** A thread cannot start while the process has no descriptor or no memory left. The single calls may still work. */
+  /** Throws only DurabilityError: to repeat such a step would hide the failure (I10). */
   private async run<Answer>(job: FillJob): Promise<(Answer | undefined)[]> {
-    return job.steps.length === 0 ? [] : await send<(Answer | undefined)[]>(shared, job).catch(() => []);
+    if (job.steps.length === 0) return [];
+    // A thread cannot start while the process has no descriptor or no memory left. The single calls may still work.
+    const answered = await send<Answered<Answer>>(shared, job).catch(
+      (error: unknown): Answered<Answer> => ({ answers: [], cause: String(error) }),
+    );
+    if (answered.lost) throw failed(this.volume.onDurabilityError, answered.lost);
+    fallbacks.get(this.volume)?.note(job, answered);
+    return answered.answers;
   }
 }

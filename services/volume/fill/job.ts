@@ -75,6 +75,16 @@ export interface Removal {
 /** "taken": the entry still has its name below `.safefile/`. */
 export type Removed = "gone" | "taken";
 
+/** The result of a job on a volume that is served. */
+export interface Answered<Answer> {
+  /** By step. Undefined for one that is left to the single calls. */
+  readonly answers: (Answer | undefined)[];
+  /** The error of the first step that has failed. */
+  cause?: string;
+  /** The error of a call that may have lost written bytes. The job has ended there (I10). */
+  readonly lost?: string;
+}
+
 export type FillJob =
   | { readonly to: "fill"; readonly root: number; readonly steps: readonly FillStep[] }
   | ({ readonly root: number; readonly control: number } & (

@@ -4,18 +4,17 @@ import fs, { constants } from "node:fs";
 import { hasEntries } from "../../model/acl.js";
 import { specialBitsFor } from "../../model/content.js";
 import { baseNameOf } from "../../model/path.js";
-import { dataIn } from "../holes.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
-import { some } from "../pool.js";
+import { NOT_GIVEN } from "../pool.js";
 import { ACL } from "../rights.js";
 import { CONTROL } from "../root.js";
 import { packStat } from "../stat.js";
-import { readAtSync, releaseSync, statOfSync, unlessCode } from "../sync-calls.js";
+import { durably, readScratchSync, releaseSync, statOfSync, unlessCode, writeContentSync } from "../sync-calls.js";
 import { timesOf } from "../times.js";
-import { type Attributes, codeOf, type FileOwner, type Stat, USER, type Xattrs } from "../volume.js";
+import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat, USER, type Xattrs } from "../volume.js";
 import { call, tryCall } from "./at-calls.js";
-import type { Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
-import { SyncLiveTree, statIn, unlessFailed } from "./sync-live.js";
+import type { Answered, Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
+import { SyncLiveTree, statIn } from "./sync-live.js";
 
 const FICLONE = 0x40049409;
 /** To share the blocks of a smaller file takes longer than to write it. */
@@ -41,16 +40,22 @@ export function carryOut(job: FillJob): unknown {
   if (job.to === "fill") return new SyncFill(job.root).run(job.steps);
   using live = new SyncLiveTree(job.root, job.control);
   if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
-  if (job.to === "look") return job.steps.map((step) => unlessFailed(() => live.look(step)));
-  return job.steps.map((step) => unlessFailed(() => live.remove(step)));
+  if (job.to === "look") return answersTo(job.steps, (step) => live.look(step));
+  return answersTo(job.steps, (step) => live.remove(step));
 }
 
-/** What was read last. Only copies of it leave this thread. */
-let scratch = Buffer.alloc(0);
-
-function read(fd: number, sizeBytes: number): Buffer {
-  if (scratch.length < sizeBytes) scratch = Buffer.allocUnsafeSlow(sizeBytes);
-  return readAtSync(fd, sizeBytes, 0, scratch);
+/** A step that fails has no answer. The single calls of `Volume` then meet its error again, and explain it. */
+function answersTo<Step, Answer>(steps: readonly Step[], take: (step: Step) => Answer | undefined): Answered<Answer> {
+  const answered: Answered<Answer> = { answers: [] };
+  for (const step of steps)
+    try {
+      answered.answers.push(take(step));
+    } catch (error) {
+      if (error instanceof DurabilityError) return { answers: [], lost: String(error.cause) };
+      answered.answers.push(undefined);
+      answered.cause ??= String(error);
+    }
+  return answered;
 }
 
 class SyncFill {
@@ -82,35 +87,36 @@ class SyncFill {
     }
   }
 
-  stageAll(steps: readonly StageStep[], live: SyncLiveTree): (PackedMade | undefined)[] {
+  stageAll(steps: readonly StageStep[], live: SyncLiveTree): Answered<PackedMade> {
     try {
-      return steps.map((step) => unlessFailed(() => this.stage(step, live)));
+      return answersTo(steps, (step) => this.stage(step, live));
     } finally {
       this.release();
     }
   }
 
   /** Unlike a rebuild it replaces nothing: where names differ only in case, that could be another file of the transaction. */
-  private stage(step: StageStep, live: SyncLiveTree): PackedMade | undefined {
+  private stage(step: StageStep, live: SyncLiveTree): PackedMade {
     const [at, name] = this.placeOf(step);
-    let made: PackedMade | undefined;
     if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
     const fd = step.is === "hard link" ? undefined : call("openat", at, name, CREATE, firstModeOf(step.attributes));
     try {
-      made = step.is === "hard link" ? linked(at, name, step) : withOpen(fd!, (to) => this.staged(to, step, live));
-      return made;
-    } finally {
-      if (!made) tryCall("unlinkat", at, name, 0);
+      if (step.is === "hard link") return linked(at, name, step);
+      return withOpen(fd!, (to) => this.staged(to, step, live), closeDurably);
+    } catch (error) {
+      tryCall("unlinkat", at, name, 0);
+      throw error;
     }
   }
 
-  /** Fills a staged file and reads it back. Undefined if it lacks an attribute. */
-  private staged(fd: number, step: StageStep & { is: "file" | "copy" }, live: SyncLiveTree): PackedMade | undefined {
+  /** Fills a staged file and reads it back. */
+  private staged(fd: number, step: StageStep & { is: "file" | "copy" }, live: SyncLiveTree): PackedMade {
     if (step.is === "file") write(fd, step.bytes, 0);
     else live.withFile(step.of, (from) => copy(from, fd, step.sizeBytes));
     const stat = this.finish(fd, step.path, step.attributes as Attributes);
-    if (this.filled.problems.splice(0).length > 0) return undefined;
-    const bytes = read(fd, stat.sizeBytes);
+    const [problem] = this.filled.problems.splice(0);
+    if (problem) throw new Error(problem.why);
+    const bytes = readScratchSync(fd, stat.sizeBytes);
     const isRead = step.is === "copy" && step.isRead;
     return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined];
   }
@@ -269,11 +275,11 @@ class SyncFill {
     }
   }
 
-  /** Returns whether the entry has got the group. EINVAL: a user namespace does not map the id. */
+  /** Returns whether the entry has got the group. */
   private give(at: number, name: string, { uid, gid }: FileOwner): boolean {
     const flags = name === "" ? AT_EMPTY_PATH : AT_SYMLINK_NOFOLLOW;
     const gives = (user: number): boolean =>
-      unlessCode(["EPERM", "EINVAL"], () => call("fchownat", at, name, user, gid, flags)) !== undefined;
+      unlessCode(NOT_GIVEN, () => call("fchownat", at, name, user, gid, flags)) !== undefined;
     if (gives(uid)) return true;
     this.filled.unowned += 1;
     return gives(SAME_OWNER);
@@ -284,10 +290,10 @@ class SyncFill {
 const firstModeOf = (attributes: Attributes | undefined): number =>
   attributes && !attributes.xattrs ? attributes.mode : 0o600;
 
-function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard link" }): PackedMade | undefined {
+function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard link" }): PackedMade {
   const stat = statIn(at, name);
-  if (stat?.type !== "file") return undefined;
-  const readAll = (fd: number) => new Uint8Array(read(fd, readBytes as number));
+  if (stat?.type !== "file") throw new Error("it is no plain file");
+  const readAll = (fd: number) => new Uint8Array(readScratchSync(fd, readBytes as number));
   const bytes = readBytes === undefined ? undefined : withOpen(call("openat", at, name, OPEN_PLAIN, 0), readAll);
   return [packStat(stat), undefined, bytes];
 }
@@ -295,14 +301,16 @@ function linked(at: number, name: string, { readBytes }: FillStep & { is: "hard 
 /** Shares blocks where the file system can. Another program may be appending to the source. */
 function copy(from: number, to: number, sizeBytes: number): void {
   if (sizeBytes > CLONED_BYTES_MIN && tryCall("ioctl", to, FICLONE, from) === 0) fs.ftruncateSync(to, sizeBytes);
-  else write(to, [read(from, sizeBytes)], 0);
+  else writeContentSync(to, readScratchSync(from, sizeBytes));
 }
 
 const removeAcl = (fd: number, kind: string): unknown =>
   unlessCode(NO_ATTRIBUTE, () => call("fremovexattr", fd, ACL + kind));
 
+const closeDurably = (fd: number): void => durably(fs.closeSync, fd);
+
 /** A network file system may report a failed write only when the file is closed. */
-function withOpen<T>(fd: number, use: (fd: number) => T): T {
+function withOpen<T>(fd: number, use: (fd: number) => T, close: (fd: number) => void = fs.closeSync): T {
   let result: T;
   try {
     result = use(fd);
@@ -310,19 +318,14 @@ function withOpen<T>(fd: number, use: (fd: number) => T): T {
     releaseSync(fd);
     throw error;
   }
-  fs.closeSync(fd);
+  close(fd);
   return result;
 }
 
-/** Appends to a file that ends at `offset`. Blocks of zeros become holes. */
 function write(fd: number, parts: readonly Uint8Array[], offset: number): void {
-  let [position, end] = [offset, offset];
+  let position = offset;
   for (const bytes of parts) {
-    for (const [from, to] of dataIn(bytes, position)) {
-      for (let at = from; at < to; ) at += some(fs.writeSync(fd, bytes, at, to - at, position + at));
-      end = position + to;
-    }
+    writeContentSync(fd, bytes, position);
     position += bytes.length;
   }
-  if (end < position) fs.ftruncateSync(fd, position);
 }

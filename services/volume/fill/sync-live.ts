@@ -8,8 +8,8 @@ import { isUnchanged } from "../scan/scanner.js";
 import { packInspected, packStat } from "../stat.js";
 import { isComplete, statAt } from "../survey.js";
 import { inspectSync, releaseSync, statOfSync } from "../sync-calls.js";
-import { codeOf, type Direction, type Stat } from "../volume.js";
-import { tryCall } from "./at-calls.js";
+import type { Direction, Stat } from "../volume.js";
+import { call, tryCall } from "./at-calls.js";
 import type { LookStep, PackedLook, Removal, Removed } from "./job.js";
 
 const AT_REMOVEDIR = 0x200;
@@ -17,24 +17,12 @@ const AT_REMOVEDIR = 0x200;
 const statx = Buffer.alloc(STATX_BYTES);
 const view = new DataView(statx.buffer, statx.byteOffset, STATX_BYTES);
 
-const unusual = (what: string): Error => Object.assign(new Error(what), { code: "EAGAIN" });
-
 /** What is at `name` in an open directory; undefined for nothing. */
 export function statIn(directory: number, name: string): Stat | undefined {
   const found = statxSync(directory, name, statx);
   if (found === "missing") return undefined;
-  if (found === "failed" || !isComplete(view, 0)) throw unusual("the look has failed");
+  if (found === "failed" || !isComplete(view, 0)) throw new Error("statx fails, or leaves out fields");
   return statAt(view, 0);
-}
-
-/** Undefined after any error of the file system. The single calls of `Volume` then meet it again, and explain it. */
-export function unlessFailed<T>(act: () => T): T | undefined {
-  try {
-    return act();
-  } catch (error) {
-    if (codeOf(error) === undefined) throw error;
-    return undefined;
-  }
 }
 
 /** The live tree for one job. Its paths are sorted, so it opens and examines each of their directories about once. */
@@ -59,7 +47,7 @@ export class SyncLiveTree implements Disposable {
     if (this.held?.path === parent) return this.held;
     this[Symbol.dispose]();
     const fd = openBeneathSync(this.root, parent);
-    if (fd === undefined) throw unusual("the directory cannot be opened");
+    if (fd === undefined) throw new Error("openat2 does not open a directory");
     this.held = { path: parent, fd, verdicts: new Map() };
     return this.held;
   }
@@ -67,9 +55,9 @@ export class SyncLiveTree implements Disposable {
   /** Holds a plain file open for `use`. */
   withFile<T>(path: FilePath, use: (fd: number) => T): T {
     const fd = openFileSync(this.parentOf(path).fd, baseNameOf(path), true);
-    if (fd === undefined) throw unusual("the file cannot be opened");
+    if (fd === undefined) throw new Error("openat2 does not open a file");
     try {
-      if (statOfSync(fd).type !== "file") throw unusual("it is no plain file");
+      if (statOfSync(fd).type !== "file") throw new Error("it is no plain file");
       return use(fd);
     } finally {
       releaseSync(fd);
@@ -107,7 +95,8 @@ export class SyncLiveTree implements Disposable {
         ? stat.type === "directory" && this.isEmpty(path)
         : stat.type !== "directory" &&
           (stat.inode === was.inode || (stat.sizeBytes === was.sizeBytes && stat.mtimeNs === was.mtimeNs));
-    if (!isAsItWas || tryCall("renameat", fd, name, this.control, through) < 0) return undefined;
+    if (!isAsItWas) return undefined;
+    call("renameat", fd, name, this.control, through);
     return tryCall("unlinkat", this.control, through, was === "directory" ? AT_REMOVEDIR : 0) < 0 ? "taken" : "gone";
   }
 

@@ -1,0 +1,27 @@
+import type { Answered, FillJob } from "./job.js";
+
+/** A few steps fail in ordinary use, as for a path whose directory is gone. So many in a row point to a lasting cause. */
+const FAILED_STEPS_MIN = 100;
+/** The least time between two warnings. */
+const QUIET_MS = 600_000;
+
+export type Warn = (what: string, cause: unknown) => void;
+
+/** Warns when the jobs of a `VolumeFiller` keep failing. The single calls then do their work, so only the time would show it. */
+export class Fallbacks {
+  /** By the kind of job, since the last one that had an answer. */
+  private readonly failedSteps = new Map<FillJob["to"], number>();
+  private quietUntilMs = 0;
+
+  constructor(private readonly warn: Warn) {}
+
+  note({ to, steps }: FillJob, { answers, cause }: Answered<unknown>): void {
+    const hasFailed = cause !== undefined && answers.every((answer) => answer === undefined);
+    const count = hasFailed ? (this.failedSteps.get(to) ?? 0) + steps.length : 0;
+    this.failedSteps.set(to, count);
+    // Without any answers the thread itself has failed, which is never ordinary.
+    if ((count < FAILED_STEPS_MIN && answers.length > 0) || performance.now() < this.quietUntilMs) return;
+    this.quietUntilMs = performance.now() + QUIET_MS;
+    this.warn("files cannot be handled in bulk, so changes of whole trees are slower", `${to}: ${cause}`);
+  }
+}
