@@ -11,6 +11,7 @@ import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
 import { flush } from "../support/world.js";
 import { counting } from "../trees/counting.js";
+import { beforeFillerCalls } from "../trees/filler-calls.js";
 import { watchFor } from "../trees/stops.js";
 import { type Cut, Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
@@ -49,21 +50,23 @@ for (const fileSystem of FILE_SYSTEMS)
     const [root, redis] = [path.join(disk.live, "volume"), await startRedis({ cleanup: Cleanup.of(t) })];
     await mkdir(root);
     const cuts = new Map<string, Cut>();
-    let watched: { name: string; isStop: (line: string) => boolean }[] = [];
-    const tamper = counting((line) => {
-      for (const { name, isStop } of watched) if (isStop(line)) cuts.set(name, disk.cut());
-    });
-    const first = await startLife(root, redis.url, { tamper });
+    let watched: ((typeof STOPS)[number] & { isStop: (line: string) => boolean })[] = [];
+    const onCall = (line: string): void => {
+      for (const { name, isStop, isWrittenBack } of watched)
+        if (isStop(line)) cuts.set(name, isWrittenBack ? disk.copy() : disk.cut());
+    };
+    beforeFillerCalls(onCall);
+    const first = await startLife(root, redis.url, { tamper: counting(onCall) });
     try {
       const asOfMs = await first.prepare();
       await first.lose();
-      watched = STOPS.map((stop) => ({ name: stop.name, isStop: watchFor(stop) }));
+      watched = STOPS.map((stop) => ({ ...stop, isStop: watchFor(stop) }));
       await first.restore(asOfMs);
       cuts.set("answer", disk.cut());
     } finally {
       await first.close();
     }
-    assert.deepEqual([...cuts.keys()], [...STOPS.map(({ name }) => name), "answer"]);
+    assert.deepEqual([...cuts.keys()].sort(), [...STOPS.map(({ name }) => name), "answer"].sort());
     for (const [name, cut] of cuts) {
       const cleanup = new Cleanup();
       try {

@@ -28,9 +28,13 @@ const ENTRY = /^link \S+ \S+\/restores\/jobs\/\w+\/\d+$/;
 const PUT = /^rename \S+\/put\/\d\S* /;
 const RELEASE = [/^removeDirectory \S+\/put$/, SWAP];
 
-export const STOPS: readonly Pick<Stop, "name" | "calls">[] = [
+/** With `isWrittenBack`, the kernel has brought all that was written to the disk when the power fails. */
+export const STOPS: readonly (Pick<Stop, "name" | "calls"> & { readonly isWrittenBack?: true })[] = [
   { name: "plan", calls: [PLAN] },
   { name: "planned", calls: [PLAN, ENTRY, SWAP] },
+  // Within a job of the filler, some files are whole. The next one is empty, or open with its bytes and attributes.
+  { name: "filler's write", calls: Array(5).fill(/^filler write /), isWrittenBack: true },
+  { name: "filler's close", calls: Array(10).fill(/^filler close /) },
   { name: "stage", calls: Array(Math.min(FILES >> 6, 100)).fill(/^makeDirectory \S+\/trees\/[^/]+\/put\//) },
   { name: "staged", calls: [/^create\w* \S+\/trees\/[^/]+\/put\.\d/, /^syncAll/] },
   { name: "link", calls: [PACK, SWAP] },

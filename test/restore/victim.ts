@@ -1,6 +1,7 @@
 /** `victim.js ORDER` is one life of a replica: it ends the last restore, and is killed during the next. */
 import { writeSync } from "node:fs";
 import { counting } from "../trees/counting.js";
+import { beforeFillerCalls } from "../trees/filler-calls.js";
 import { watchFor } from "../trees/stops.js";
 import { STOPS, startLife } from "./course.js";
 
@@ -16,9 +17,9 @@ export interface Order {
 const { root, redisUrl, asOfMs: given, lives } = JSON.parse(process.argv[2] ?? "") as Order;
 const stop = STOPS[lives];
 let isStop = (_line: string): boolean => false;
-const life = await startLife(root, redisUrl, {
-  tamper: counting((line) => isStop(line) && process.kill(process.pid, "SIGKILL")),
-});
+const onCall = (line: string) => isStop(line) && process.kill(process.pid, "SIGKILL");
+const life = await startLife(root, redisUrl, { tamper: counting(onCall) });
+beforeFillerCalls(onCall);
 const asOfMs = given ?? (await life.prepare());
 writeSync(1, JSON.stringify({ asOfMs, backCount: lives > 0 ? await life.finish(lives) : 0 }));
 if (stop) {
