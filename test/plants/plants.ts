@@ -1,3 +1,4 @@
+import { BULK_PLANTS } from "./bulk.js";
 import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
@@ -68,6 +69,7 @@ export const PLANTS: readonly Plant[] = [
   ...STALE_NAME_PLANTS,
   ...GROUP_PLANTS,
   ...WAITING_PLANTS,
+  ...BULK_PLANTS,
   {
     name: "the kernel writes new contents back whenever it likes",
     ...LEFT_TO_THE_KERNEL,

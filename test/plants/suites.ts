@@ -37,6 +37,8 @@ export const SUITES = {
   prefills: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong prefill", isInProcess: true },
   "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {}, isInProcess: true },
   "restores in transactions": { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },
+  "bulk staging": { file: "test/trees/bulk.test.js", env: {}, only: "^I[16]:", isInProcess: true },
+  "bulk reads": { file: "test/past/snapshot-states.test.js", env: {}, only: "several windows", isInProcess: true },
   "queued changes": { file: "test/write/pipeline/groups.test.js", env: {}, only: "^I5:", isInProcess: true },
   "torn groups": { file: "test/storage/recovery/groups.slow.test.js", env: {}, only: "3 of 3", isInProcess: true },
   "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },

@@ -1,0 +1,31 @@
+/** The mistakes that would break the staging and the reading of many files at once. */
+import type { Plant } from "./plants.js";
+
+export const BULK_PLANTS: readonly Plant[] = [
+  {
+    name: "the filler digests the bytes that it was given, and does not read them back",
+    file: "services/volume/fill/sync-fill.js",
+    text: 'hash("sha256", bytes, "binary")',
+    planted: 'hash("sha256", step.bytes?.[0] ?? bytes, "binary")',
+    suite: "bulk staging",
+    says: /was acknowledged/,
+    by: { only: "the volume has spoiled" },
+  },
+  {
+    name: "a large transaction commits without a flush of its staged files",
+    file: "services/trees/large-attempt.js",
+    text: "await volume.syncAll();",
+    planted: "",
+    suite: "bulk staging",
+    says: /no flush precedes the commit/,
+    by: { only: "before the commit" },
+  },
+  {
+    name: "the bulk read of a snapshot leaves out the last path of each full window",
+    file: "services/past/snapshot-states.js",
+    text: "heads.splice(0)",
+    planted: "heads.splice(0).slice(0, -1)",
+    suite: "bulk reads",
+    says: /deep-equal/,
+  },
+];
