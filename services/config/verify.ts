@@ -1,7 +1,5 @@
 /** The settings of the verification of the store. */
-import { MiB, number } from "./fields.js";
-
-const DAY_MS = 24 * 3_600_000;
+import { DAY_MS, MiB, number } from "./fields.js";
 
 export const verifySettings = {
   verifyMs: number(

@@ -1,4 +1,4 @@
-import { type Facts, SafeOperationError } from "./safe-operation-error.js";
+import { SafeOperationError } from "./safe-operation-error.js";
 
 const SPELLING_SHOWN_MAX = 255;
 
@@ -245,17 +245,13 @@ export class VolumeUnknownError extends ValidationError {
 
 export class LimitExceededError extends ValidationError {
   /** `whose` is a sentence about who holds what the limit counts. */
-  constructor(
-    about: { field: string; limit: string; found?: string; whose?: string; advice?: string },
-    facts: Facts = {},
-  ) {
+  constructor(about: { field: string; limit: string; found?: string; whose?: string; advice?: string }) {
     const { whose, advice = "stay below the limit", ...details } = about;
     super(
       "LIMIT_EXCEEDED",
       "INVALID_ARGUMENT",
       `${details.field} is over the limit of ${details.limit}. ${whose ? `${whose} ` : ""}Nothing was changed; ${advice}.`,
       {
-        ...facts,
         metadata: { ...details },
         fields: [{ field: details.field, description: `is over the limit of ${details.limit}` }],
       },

@@ -31,7 +31,6 @@ import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { isCarried } from "./retention/carried-policies.js";
 import { Removals } from "./retention/removals.js";
-import { newestState } from "./snapshots/captured-states.js";
 import { Snapshots } from "./snapshots/snapshots.js";
 import { type Usage, usageOf } from "./usage.js";
 
@@ -93,11 +92,6 @@ export class History {
 
   async captures(): Promise<readonly CapturedTree[]> {
     return (await this.manifests.current()).manifest.captures ?? [];
-  }
-
-  /** The newest complete capture of `path` or of a tree above it, with the `path` and `exclude` of that tree. */
-  async newestCapture(path: string) {
-    return newestState(await this.captures(), path);
   }
 
   async pinsOf(path: FilePath): Promise<ReadonlySet<number>> {

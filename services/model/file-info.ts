@@ -22,8 +22,7 @@ export interface FileInfo {
   readonly externallyChanged: boolean;
   /** Its change time has proved that it is that revision. */
   readonly isUntouched?: true;
-  /** Given only for a file that is no revision: with `ctimeNs` it identifies the file's present state. */
-  readonly inode?: bigint;
+  /** Given only for a file that is no revision: with `etag` it identifies the file's present state. */
   readonly ctimeNs?: bigint;
   /** The target of a symbolic link. */
   readonly link?: Uint8Array | undefined;

@@ -36,7 +36,7 @@ async function site(t: TestContext) {
   const capture = async () => {
     state.running.push(Promise.withResolvers());
     await state.running.at(-1)!.promise;
-    return { ...NOTHING, firstLeftOut: [], unsteady: { count: 0, first: [] }, left: { uncaptured: [], leftOut: 0 } };
+    return { ...NOTHING, unsteady: { count: 0, first: [] }, left: { uncaptured: [], leftOut: 0 } };
   };
   const replica = (id: string, clock = { aheadMs: 0 }) => {
     const limits = { capturesMax: 8 };

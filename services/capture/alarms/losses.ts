@@ -6,6 +6,7 @@ import type { FilePath } from "../../model/path.js";
 import type { Losses, Snapshot } from "../../model/snapshot.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
+import { isOutside } from "../../read/query/timeline.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
@@ -22,8 +23,6 @@ export type LossesDependencies = Pick<CaptureDependencies, "volume" | "archive" 
 };
 
 export const holdsFile = (head: HeadEntry | undefined): boolean => head?.type === "file" || head?.type === "link";
-
-const isOfOthers = ({ isCaptured, kind }: RevisionInfo): boolean => isCaptured === true || kind.startsWith("EXTERNAL");
 
 /**
  * Counts what other programs have done to the files of a snapshot. It asks the history, and no capture's counts. So the
@@ -99,7 +98,7 @@ export class LossCounter {
     let now: RevisionInfo | undefined;
     for await (const before of revisions.back(path, await revisions.head(path))) {
       now ??= before;
-      if (before.revision > then && isOfOthers(before)) continue;
+      if (before.revision > then && isOutside(before)) continue;
       if (!before.sha256) return undefined;
       return !now.sha256 ? "deleted" : sameBytes(now.sha256, before.sha256) ? "same" : "rewritten";
     }

@@ -4,7 +4,7 @@ import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { UnsteadyFiles } from "../../model/unsteady-files.js";
-import type { Difference, LeftOutEntry } from "./difference.js";
+import type { Difference } from "./difference.js";
 import type { Item } from "./item.js";
 
 export interface CaptureScope {
@@ -63,8 +63,6 @@ export interface Whole {
 }
 
 export interface CaptureSummary extends CaptureProgress {
-  /** The first hundred. `onItem` gets all. */
-  readonly firstLeftOut: readonly LeftOutEntry[];
   readonly unsteady: UnsteadyFiles;
   /** A replica of version 0.3.0 runs, so it has stored only what that version would. */
   readonly isLimited: boolean;

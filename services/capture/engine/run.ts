@@ -5,7 +5,6 @@ import { LOOK_BYTES_MAX } from "../../volume/scan/scanner.js";
 import { Batch, PATHS_MAX } from "./batch.js";
 import type { Comparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import type { LeftOutEntry } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
@@ -22,7 +21,6 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 const BATCH_MS_MAX = 5_000;
 /** What the files that borrow may bring into one pack, now or when their lenders go. A single file may inherit more. */
 const OWN_BYTES_MAX = 512 * 1024 * 1024;
-const LEFT_OUT_MAX = 100;
 const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
 
 /** Frees the buffers in which a scanner has brought the files of `items`. */
@@ -34,7 +32,6 @@ function bytesOf(items: readonly Item[]): Disposable {
 /** One capture. It fills a batch while it commits the one before. */
 export class CaptureRun {
   private readonly counts = { unchanged: 0, added: 0, changed: 0, deleted: 0, leftOut: 0, bytes: 0 };
-  private readonly firstLeftOut: LeftOutEntry[] = [];
   private readonly unsteady = new UnsteadyFiles();
   private position: string;
   private readonly offering: Offering;
@@ -101,7 +98,7 @@ export class CaptureRun {
       await committing;
     }
     if (batch) await this.commit(batch, lenders);
-    return { ...this.progress(), firstLeftOut: this.firstLeftOut, unsteady: this.unsteady, isLimited };
+    return { ...this.progress(), unsteady: this.unsteady, isLimited };
   }
 
   private async commit(batch: Batch, lenders: Lenders): Promise<void> {
@@ -124,7 +121,7 @@ export class CaptureRun {
     const found = differenceOf(item);
     if (!found) return;
     if (found.state === "left out") {
-      if (this.counts.leftOut++ < LEFT_OUT_MAX) this.firstLeftOut.push(found);
+      this.counts.leftOut += 1;
       this.request.onItem?.(found);
       return;
     }

@@ -250,7 +250,6 @@ const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): 
   revision: 0,
   operation: undefined,
   sha256: undefined,
-  inode: stats.inode,
   ctimeNs: stats.ctimeNs,
   etag: outsideEtagOf(stats),
   externallyChanged,

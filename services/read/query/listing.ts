@@ -65,12 +65,6 @@ export class Listing {
     return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
   }
 
-  /** All paths below `directory` after `after` ("" for all), in order. Leaves out names that no request can carry. */
-  async *walk(directory: FilePath | "", recursive: boolean, after: string): AsyncGenerator<FilePath> {
-    for await (const each of this.entriesBelow(directory, recursive, Buffer.from(after)))
-      if (!isLeftOut(each)) yield each.path;
-  }
-
   /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
   async *entriesBelow(
     directory: FilePath | "",

@@ -40,8 +40,14 @@ async function assertPublished(core: Core, root: string): Promise<void> {
   assert.deepEqual(await findingsOf(core), []);
 }
 
-const leftOutBy = async ({ captures }: Core, tree: string): Promise<string[]> =>
-  (await captures.capture({ tree: tree as FilePath })).firstLeftOut.map(({ path }) => path).sort();
+async function leftOutBy({ captures }: Core, tree: string): Promise<string[]> {
+  const paths: string[] = [];
+  await captures.capture({
+    tree: tree as FilePath,
+    onItem: (item) => item.state === "left out" && paths.push(item.path),
+  });
+  return paths.sort();
+}
 
 test("a transaction that waits holds up no barrier, and a snapshot has all of it", async (t) => {
   const world = await World.start(t);
