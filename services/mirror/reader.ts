@@ -10,7 +10,6 @@ import { checked } from "./files.js";
 import { unsealed } from "./sealed.js";
 import {
   decodeState,
-  filesOf,
   type MirrorFile,
   OBJECTS,
   PACKS,
@@ -45,13 +44,6 @@ export const isOutOfReach = (
   error: unknown,
 ): error is MirrorDamagedError | MirrorFileMissingError | MirrorFileUnreadableError | PackRefusedError =>
   isUnusable(error) || error instanceof MirrorFileUnreadableError || error instanceof PackRefusedError;
-
-export interface StateChoice {
-  readonly onSkipped?: (name: StateName, why: string) => void;
-  /** Also yields states of which files are missing, and adds those to `lost`. */
-  readonly acceptsLoss?: boolean;
-  readonly signal?: AbortSignal | undefined;
-}
 
 interface FetchOptions {
   readonly signal?: AbortSignal;
@@ -89,22 +81,15 @@ export class MirrorReader {
     return state;
   }
 
-  /** The states that read and whose files are all there, newest first. A missing key is thrown: it is no damage. */
-  async *wholeStates({ onSkipped, acceptsLoss, signal }: StateChoice = {}): AsyncGenerator<State> {
-    // The names come first: the files of a state are put before it.
-    const names = await this.names(signal);
-    const inventory = await this.inventory(signal);
-    for (const name of names) {
-      const state = await this.open(name, signal).catch((error: unknown) => {
+  /** The newest state that reads, whether or not its files are there. A missing key is thrown: it is no damage. */
+  async newest(): Promise<State | undefined> {
+    for (const name of await this.names())
+      try {
+        return await this.open(name);
+      } catch (error) {
         if (!isUnusable(error)) throw error;
-        onSkipped?.(name, error.message);
-      });
-      if (!state) continue;
-      const missing = filesOf(state).flatMap((file) => (holds(inventory, file) ? [] : file.key));
-      const lost = [...new Set([...state.lost, ...missing])];
-      if (lost.length === 0 || acceptsLoss) yield { ...state, lost };
-      else onSkipped?.(name, `${lost[0]} is missing in the mirror, or cut short`);
-    }
+      }
+    return undefined;
   }
 
   /** The bytes for `file.place`. Throws MirrorFileMissingError, or MirrorDamagedError at the end at the latest. */
@@ -146,12 +131,11 @@ export class MirrorReader {
 
   /** All segments of the audit trail. One with a piece that does not read ends before it, and `onSkipped` hears why. */
   async *auditSegments(
-    signal?: AbortSignal,
     onSkipped?: (place: string, why: Error) => void,
   ): AsyncGenerator<{ place: string; bytes: Buffer }> {
-    for (const segment of await mirroredSegments(this.store, signal)) {
+    for (const segment of await mirroredSegments(this.store)) {
       const { place, pieces } = segment;
-      const { bytes, problem } = await this.segment(segment, signal);
+      const { bytes, problem } = await this.segment(segment);
       const isTruncated = pieces.some(({ to }) => to > bytes.length);
       if (isTruncated) onSkipped?.(place, problem ?? new MirrorFileMissingError(`the piece from byte ${bytes.length}`));
       if (bytes.length > 0) yield { place, bytes };

@@ -50,11 +50,10 @@ export class MirrorRepair {
 
   /** For a volume without its manifest: fetches the files of its newest state. The repair then decides which count. */
   async fetchNewest(volumeId: string): Promise<void> {
-    for await (const state of this.reader.wholeStates({ acceptsLoss: true })) {
-      if (state.format.volumeId !== volumeId) return;
-      await this.keep(state);
-      return await this.fetchFor(state.manifest);
-    }
+    const state = await this.reader.newest();
+    if (state?.format.volumeId !== volumeId) return;
+    await this.keep(state);
+    await this.fetchFor(state.manifest);
   }
 
   /** A repair takes pins and snapshots from the newest manifest that reads, also in `found/`. */

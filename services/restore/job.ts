@@ -7,7 +7,6 @@ import type { RestoreItem } from "./step.js";
 
 export { hasEnded } from "../jobs/job.js";
 
-export type Order = jobs.Order<RestoreRequest>;
 export type Job = jobs.Job<RestoreRequest>;
 export type JobView = jobs.JobView<RestoreRequest, JobLogEntry>;
 /** In every state, a file that failed or was not begun stays as it was. */

@@ -9,7 +9,7 @@ import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/shelf.js";
 import { stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
-import { NEVER, Scene } from "./scene.js";
+import { NEVER, Scene, wholeStates } from "./scene.js";
 
 const DAY_MS = 86_400_000;
 const CALL = { kind: "call", identity: "", method: "WriteFile", paths: ["a"] as string[] } as const;
@@ -43,7 +43,7 @@ test("a state stays for mirrorKeepMs after the next one, and a prune takes purge
     aheadMs += days * DAY_MS;
     await one.ship();
     await eventually(async () => assert(Date.now() - (await one.mirror.status()).expiryMs < DAY_MS / 2));
-    const states = await listOf(one.reader.wholeStates({ onSkipped: ({ key }) => assert.fail(key) }));
+    const states = await listOf(wholeStates(one.reader, assert.fail));
     return await Promise.all(states.map((state) => scene.revisionsIn(one.reader, state)));
   };
   const purge = (revision: number) =>

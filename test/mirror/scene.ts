@@ -9,7 +9,7 @@ import { heldIn } from "../../services/history/packs/packed-change.js";
 import { Packs } from "../../services/history/packs/packs.js";
 import type { MirrorLimits } from "../../services/mirror/dependencies.js";
 import { Mirror } from "../../services/mirror/mirror.js";
-import { MirrorReader } from "../../services/mirror/reader.js";
+import { holds, isUnusable, MirrorReader } from "../../services/mirror/reader.js";
 import { filesOf, type State } from "../../services/mirror/state.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import type { MirrorStore } from "../../services/mirror/stores/store.js";
@@ -152,8 +152,7 @@ export class Scene {
 
   /** The revisions of the state that counts. No newer one may have been passed over. */
   async newest({ reader }: Pick<Member, "reader">): Promise<string[]> {
-    for await (const state of reader.wholeStates({ onSkipped: (name, why) => assert.fail(`${name.key}: ${why}`) }))
-      return await this.revisionsIn(reader, state);
+    for await (const state of wholeStates(reader, assert.fail)) return await this.revisionsIn(reader, state);
     return assert.fail("the mirror has no state");
   }
 
@@ -166,5 +165,22 @@ export class Scene {
 
   bytes(): Buffer {
     return Buffer.concat(this.files().flatMap((file) => [Buffer.from(file), readFileSync(file)]));
+  }
+}
+
+/** The states that read and whose files are all there, newest first. `onSkipped` hears of each other one. */
+export async function* wholeStates(reader: MirrorReader, onSkipped?: (why: string) => void): AsyncGenerator<State> {
+  // The names come first: the files of a state are put before it.
+  const names = await reader.names();
+  const inventory = await reader.inventory();
+  for (const name of names) {
+    const state = await reader.open(name).catch((error: unknown) => {
+      if (!isUnusable(error)) throw error;
+      onSkipped?.(`${name.key}: ${error.message}`);
+    });
+    if (!state) continue;
+    const lost = state.lost[0] ?? filesOf(state).find((file) => !holds(inventory, file))?.key;
+    if (lost) onSkipped?.(`${name.key}: ${lost} is missing in the mirror, or cut short`);
+    else yield state;
   }
 }

@@ -16,7 +16,7 @@ import { eventually } from "../monitoring/telemetry/eventually.js";
 import { toWrite } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
-import { type Member, NEVER, round, Scene, writesIn } from "./scene.js";
+import { type Member, NEVER, round, Scene, wholeStates, writesIn } from "./scene.js";
 
 const DAY_MS = 86_400_000;
 const CALL = { kind: "call", identity: "", method: "WriteFile", paths: ["secret-name"] as string[] } as const;
@@ -36,12 +36,12 @@ test("changes arrive by themselves, encrypted packs show no path there, and an i
   await one.history.pin("secret-name" as FilePath, 1, true);
   await round(one);
   assert.deepEqual(await scene.newest(one), ["secret-name@1=secret-one", "secret-name@2=secret-two"]);
-  const [state] = await listOf(one.reader.wholeStates());
+  const [state] = await listOf(wholeStates(one.reader));
   assert.deepEqual(state?.manifest.pins, [{ path: "secret-name", revision: 1 }]);
   const [segment] = await listOf(one.reader.auditSegments());
   assert.deepEqual(segment?.bytes, readFileSync(stored(scene.world.root, "audit/*/*")[0]!));
   assert(!scene.bytes().includes("secret"));
-  await assert.rejects(listOf(new MirrorReader(one.reader.store, []).wholeStates()), /add it to the key file/);
+  await assert.rejects(new MirrorReader(one.reader.store, []).newest(), /add it to the key file/);
 
   // Neither a barrier nor a seal of the trail is a change.
   await one.history.barrier.begin();
@@ -177,7 +177,7 @@ test("I22: a wait finds a pack that the mirror has lost, and no expiry removes t
   for (const file of scene.files("packs/*")) if (!first.includes(file)) rmSync(file);
   one.seen.before = (call) => (call.startsWith("put") ? Promise.reject(full()) : undefined);
   await assert.rejects(one.mirror.prune(NEVER), /no space/);
-  const [whole] = await listOf(one.reader.wholeStates());
+  const [whole] = await listOf(wholeStates(one.reader));
   assert.deepEqual(await scene.revisionsIn(one.reader, whole!), ["a@1=1"]);
   one.seen.before = undefined;
   await one.ship();
@@ -254,9 +254,9 @@ test("a pack that is damaged before it arrives holds nothing else back, and the 
   await one.write("c", "1");
   await assert.rejects(one.ship(), new RegExp(`lacks packs/${packs.at(-1)?.name}, because the volume's own copy`));
   await assert.rejects(one.mirror.prune(NEVER), /lacks packs/);
-  const [partial] = await listOf(one.reader.wholeStates({ acceptsLoss: true }));
+  const partial = await one.reader.newest();
   assert.deepEqual([partial?.lost, partial?.manifest.packs.length], [[`packs/${packs.at(-1)?.name}`], 3]);
-  const whole = await listOf(one.reader.wholeStates());
+  const whole = await listOf(wholeStates(one.reader));
   assert.deepEqual(await scene.revisionsIn(one.reader, whole[0]!), ["a@1=1"]);
   writeFileSync(pack!, sound);
   await one.ship();

@@ -104,7 +104,7 @@ export class Fetching {
       if (why instanceof MirrorFileUnreadableError && !this.allowIncomplete) throw why;
       this.report.lose(`the end of ${place}: ${why.message}`);
     };
-    for await (const { place, bytes } of this.reader.auditSegments(undefined, onSkipped)) {
+    for await (const { place, bytes } of this.reader.auditSegments(onSkipped)) {
       chains.add(incarnationOfChain(place.split("/")[1]!));
       progress.doneBytes += bytes.length;
       await this.makeParents(place);

@@ -38,7 +38,6 @@ export interface TreeJobEntry {
   readonly status: TreeJobStatus;
 }
 
-export type TreeJob = jobs.Job<TreeJobRequest>;
 export type TreeJobView = jobs.JobView<TreeJobRequest, TreeJobEntry>;
 
 export const treesOf = ({ path, target }: TreeWork): FilePath[] => (target ? [path, target] : [path]);
