@@ -1,4 +1,5 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { type Duration, DurationSchema } from "@bufbuild/protobuf/wkt";
 import { AdminService } from "#gen/admin_service_pb.js";
 import type { MutationOptionsSchema } from "#gen/common_pb.js";
 import { FileOpsService, type TransactionOperationSchema, type UploadHeaderSchema } from "#gen/file_ops_service_pb.js";
@@ -16,6 +17,19 @@ export interface BadCase {
   /** The field that the BadRequest must name. Undefined for answers that are not about a field. */
   readonly field?: string;
 }
+
+export const invalid =
+  (rpc: string, reason = "ARGUMENT_INVALID") =>
+  (what: string, call: Call, field: string): BadCase => ({ rpc, what, call, code: "INVALID_ARGUMENT", reason, field });
+export const other =
+  (rpc: string) =>
+  (what: string, call: Call, code: string, reason: string): BadCase => ({ rpc, what, call, code, reason });
+
+export const token = (text: string): string => Buffer.from(text).toString("base64url");
+export const labels = (count: number): Record<string, string> =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`key-${at}`, ""]));
+export const wait = (seconds: number, nanos = 0): Duration =>
+  create(DurationSchema, { seconds: BigInt(seconds), nanos });
 
 export const file = FileOpsService.method;
 export const recovery = RecoveryService.method;

@@ -3,17 +3,22 @@ import { create } from "@bufbuild/protobuf";
 import { TimestampSchema } from "@bufbuild/protobuf/wkt";
 import { PreconditionSchema } from "#gen/common_pb.js";
 import { ask, type Call } from "../support/raw.js";
-import { ACTIONS, type BadCase, EDITS, file, type Options, SMALL, type Step, step } from "./bad-case.js";
+import {
+  ACTIONS,
+  type BadCase,
+  EDITS,
+  file,
+  invalid,
+  type Options,
+  other,
+  SMALL,
+  type Step,
+  step,
+} from "./bad-case.js";
 
 const MIB = 1024 * 1024;
 const ALL_BITS = 2n ** 63n - 1n;
 
-const invalid =
-  (rpc: string, reason = "ARGUMENT_INVALID") =>
-  (what: string, call: Call, field: string): BadCase => ({ rpc, what, call, code: "INVALID_ARGUMENT", reason, field });
-const other =
-  (rpc: string) =>
-  (what: string, call: Call, code: string, reason: string): BadCase => ({ rpc, what, call, code, reason });
 const when = (ifRevision: bigint | undefined, etag = "") =>
   create(PreconditionSchema, { etag, ...(ifRevision === undefined ? {} : { ifRevision }) });
 const time = (seconds: bigint, nanos = 0) => create(TimestampSchema, { seconds, nanos });

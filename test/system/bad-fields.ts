@@ -1,40 +1,34 @@
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { DurationSchema } from "@bufbuild/protobuf/wkt";
+/** Bad fields in reads, writes and the options of all changes, and the list of all bad fields. */
+import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
-import type { DrainReplicaRequestSchema, EventSeverity } from "#gen/admin_service_pb.js";
 import { PreconditionSchema } from "#gen/common_pb.js";
-import { OverwritePolicy } from "#gen/recovery_service_pb.js";
 import { ask, type Call } from "../support/raw.js";
+import { BAD_ADMINISTRATION } from "./bad-administration.js";
 import {
   admin,
   type BadCase,
   CHANGES,
   EDITS,
   file,
+  invalid,
   LARGE,
-  now,
+  labels,
   type Options,
+  other,
   recovery,
   restore,
   SMALL,
+  token,
   upload,
+  wait,
 } from "./bad-case.js";
 import { BAD_CHANGES } from "./bad-changes.js";
 import { BAD_LOCKS } from "./bad-locks.js";
+import { BAD_RESTORES, BAD_REVISIONS } from "./bad-recovery.js";
 
 const MIB = 1024 * 1024;
-const token = (text: string) => Buffer.from(text).toString("base64url");
-const labels = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, at) => [`key-${at}`, ""]));
-const wait = (seconds: number, nanos = 0) => create(DurationSchema, { seconds: BigInt(seconds), nanos });
 const when = (ifRevision: number | undefined, etag = "") =>
   create(PreconditionSchema, { etag, ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }) });
-
-const invalid =
-  (rpc: string, reason = "ARGUMENT_INVALID") =>
-  (what: string, call: Call, field: string): BadCase => ({ rpc, what, call, code: "INVALID_ARGUMENT", reason, field });
-const other =
-  (rpc: string) =>
-  (what: string, call: Call, code: string, reason: string): BadCase => ({ rpc, what, call, code, reason });
 
 const OPTIONS: readonly (readonly [what: string, options: Options, field: string])[] = [
   ["a request_id of 129 characters", { requestId: "x".repeat(129) }, "request_id"],
@@ -137,16 +131,10 @@ const read = invalid("ReadFile");
 const write = invalid("WriteFile");
 const sent = invalid("UploadFile");
 const damaged = invalid("UploadFile", "CHECKSUM_MISMATCH");
-const revisions = invalid("ListRevisions");
-const revision = invalid("ReadRevision");
-const rollback = invalid("RollbackFile");
 
 const listed = (pageToken: string, path = "") => ask(file.listFiles, { path, pageToken });
-const paged = (pageToken: string) => ask(recovery.listRevisions, { path: "a.txt", pageToken });
 const reading = (range: object) => ask(file.readFile, { path: "a.txt", ...range });
 const writing = (change: object) => ask(file.writeFile, { path: "a.txt", data: SMALL, ...change });
-const rereading = (range: object) => ask(recovery.readRevision, { path: "a.txt", revision: 1n, ...range });
-const back = (path: string, to: bigint) => ask(recovery.rollbackFile, { path, revision: to });
 
 const header = { part: { case: "header" as const, value: { path: "a.txt" } } };
 const chunk = (data: Uint8Array, offset: number, sum?: number) => ({
@@ -257,73 +245,6 @@ const WRITES: BadCase[] = [
   ),
 ];
 
-const HISTORY: BadCase[] = [
-  other("ListRevisions")(
-    "a path without history",
-    ask(recovery.listRevisions, { path: "none" }),
-    "NOT_FOUND",
-    "PATH_NOT_FOUND",
-  ),
-  revisions("a page_size below zero", ask(recovery.listRevisions, { path: "a.txt", pageSize: -1 }), "page_size"),
-  revisions("a page_token out of the air", paged("!!!"), "page_token"),
-  revisions("a page_token that is no number", paged(token("a.txt")), "page_token"),
-  revisions("a page_token below zero", paged(token("-1")), "page_token"),
-  revision("a revision below zero", rereading({ revision: -1n }), "revision"),
-  revision("an offset below zero", rereading({ offset: -1n }), "offset"),
-  revision("a limit below zero", rereading({ limit: -1n }), "limit"),
-  revision("a delete", ask(recovery.readRevision, { path: "gone.txt", revision: 2n }), "revision"),
-  revision("the newest, which is a delete", ask(recovery.readRevision, { path: "gone.txt" }), "revision"),
-  other("ReadRevision")("no such revision", rereading({ revision: 99n }), "NOT_FOUND", "BACKUP_VERSION"),
-  rollback("revision zero", back("a.txt", 0n), "revision"),
-  rollback("a revision below zero", back("a.txt", -1n), "revision"),
-  rollback("a delete", back("gone.txt", 2n), "revision"),
-  other("RollbackFile")("no such revision", back("a.txt", 99n), "NOT_FOUND", "BACKUP_VERSION"),
-  other("RollbackFile")("a path without history", back("none", 1n), "NOT_FOUND", "BACKUP_VERSION"),
-];
-
-const start = invalid("StartRestore");
-const tree = { path: "dir", tree: true } as const;
-const as = (operation: string) => ({ point: { case: "asOfOperation" as const, value: operation } });
-
-const RESTORES: BadCase[] = [
-  start("no point", restore({ point: { case: undefined } }), "point"),
-  start("a time in the future", restore({ point: { case: "asOfTime", value: now(3_600) } }), "as_of_time"),
-  start("an operation that never was", restore(as("01JZZZZZZZZZZZZZZZZZZZZZZZ.1")), "as_of_operation"),
-  start("an operation that is none", restore(as("yesterday")), "as_of_operation"),
-  start("an operation without a name", restore(as("")), "as_of_operation"),
-  start("a target below", restore({ ...tree, targetPath: "dir/copy" }), "target_path"),
-  start("a target above", restore({ ...tree, path: "dir/deep", targetPath: "dir" }), "target_path"),
-  start("the path itself as target", restore({ ...tree, targetPath: "dir" }), "target_path"),
-  start("a target below the whole volume", restore({ path: "", tree: true, targetPath: "copy" }), "target_path"),
-  start("delete_extra for one file", restore({ deleteExtra: true }), "delete_extra"),
-  start("delete_extra with a target", restore({ ...tree, targetPath: "copy", deleteExtra: true }), "delete_extra"),
-  start(
-    "delete_extra with NEVER",
-    restore({ ...tree, deleteExtra: true, overwritePolicy: OverwritePolicy.NEVER }),
-    "delete_extra",
-  ),
-  start("an overwrite_policy to come", restore({ overwritePolicy: 7 as OverwritePolicy }), "overwrite_policy"),
-  start("include for one file", restore({ include: ["*"] }), "include"),
-  start("exclude for one file", restore({ exclude: ["*"] }), "exclude"),
-  ...(["include", "exclude"] as const).flatMap((field) => [
-    start(`101 globs to ${field}`, restore({ ...tree, [field]: Array(101).fill("*") }), field),
-    start(`an empty glob to ${field}`, restore({ ...tree, [field]: ["*", ""] }), field),
-    start(`a glob of 1,025 characters to ${field}`, restore({ ...tree, [field]: ["x".repeat(1_025)] }), field),
-  ]),
-  start("a request_id of 129 characters", restore({ requestId: "x".repeat(129) }), "request_id"),
-  start("a request_id with a space", restore({ requestId: "a b" }), "request_id"),
-  start("a priority of 101", restore({ priority: 101 }), "priority"),
-  start("17 labels", restore({ labels: labels(17) }), "labels"),
-  other("WatchRestore")(
-    "a restore that never was",
-    ask(recovery.watchRestore, { restoreId: "01JZZZZZZZZZZZZZZZZZZZZZZZ.1" }),
-    "NOT_FOUND",
-    "RECOVERY_RESTORE",
-  ),
-  other("WatchRestore")("no name", ask(recovery.watchRestore, {}), "NOT_FOUND", "RECOVERY_RESTORE"),
-  invalid("WatchRestore")("a cursor out of the air", ask(recovery.watchRestore, { cursor: "x" }), "cursor"),
-];
-
 const watch = (resumeToken: string) => ask(file.watchFiles, { path: "a.txt", resumeToken });
 const WATCHES: BadCase[] = (
   [
@@ -334,59 +255,6 @@ const WATCHES: BadCase[] = (
     ["a resume_token of a megabyte", "A".repeat(MIB)],
   ] as const
 ).map(([what, resumeToken]) => invalid("WatchFiles")(what, watch(resumeToken), "resume_token"));
-const incidents = (pageToken: string, unresolvedOnly = false) =>
-  ask(recovery.listIncidents, { pageToken, unresolvedOnly });
-const page = `0 ${"1".padStart(16, "0")}.01JZZZZZZZZZZZZZZZZZZZZZZZ`;
-const events = (resumeToken: string) => ask(admin.watchEvents, { resumeToken });
-/** A drain for a test to spoil: a valid one would stop the replica that all tests share. */
-const drain = (request: MessageInitShape<typeof DrainReplicaRequestSchema>) =>
-  ask(admin.drainReplica, { reason: "a test", ...request });
-
-const ADMINISTRATION: BadCase[] = [
-  ...(
-    [
-      ["a page_size below zero", { pageSize: -1 }, "page_size"],
-      ["a page_token that is no place", { pageToken: token("a.txt") }, "page_token"],
-      ["a page_token of another filter", { pageToken: token("00000000 1 01JZZZZZZZZZZZZZZZZZZZZZZZ 1") }, "page_token"],
-      ["a misspelled method", { method: "writefile" }, "method"],
-      ["a time before 1970", { startTime: { seconds: -1n } }, "start_time"],
-      ["an end before the start", { startTime: { seconds: 2n }, endTime: { seconds: 1n } }, "end_time"],
-    ] as const
-  ).map(([what, request, field]) => invalid("ListAuditEvents")(what, ask(admin.listAuditEvents, request), field)),
-  invalid("VerifyAudit")("what is no anchor", ask(admin.verifyAudit, { anchors: ["../x.1:00"] }), "anchors[0]"),
-  ...(
-    [
-      ["a page_size below zero", ask(recovery.listIncidents, { pageSize: -1 }), "page_size"],
-      ["a page_token out of the air", incidents("!!!"), "page_token"],
-      ["a page_token that is no place", incidents(token("a.txt")), "page_token"],
-      ["a page_token with padding", incidents(`${token(page)}=`), "page_token"],
-      ["a page_token of another filter", incidents(token(page), true), "page_token"],
-    ] as const
-  ).map(([what, call, field]) => invalid("ListIncidents")(what, call, field)),
-  ...(
-    [
-      ["a severity_min to come", ask(admin.watchEvents, { severityMin: 9 as EventSeverity }), "severity_min"],
-      ["a resume_token out of the air", events("!!!"), "resume_token"],
-      ["a resume_token that is no place", events(token("a.txt")), "resume_token"],
-      ["a resume_token of another version", events(token("v2 1700000000000")), "resume_token"],
-      ["a resume_token with no place in the trail", events(token("v1 0|0 ../x.1.1")), "resume_token"],
-      ["a resume_token of no time", events(token("v1 -1")), "resume_token"],
-    ] as const
-  ).map(([what, call, field]) => invalid("WatchEvents")(what, call, field)),
-  ...(
-    [
-      ["another replica", drain({ incarnation: "01JZZZZZZZZZZZZZZZZZZZZZZZ" }), "incarnation"],
-      ["what is no replica", drain({ incarnation: "../x" }), "incarnation"],
-      ["no reason", drain({ reason: "" }), "reason"],
-      ["a reason of 513 characters", drain({ reason: "x".repeat(513) }), "reason"],
-      ["a drain_wait below zero", drain({ drainWait: wait(-1) }), "drain_wait"],
-      ["a drain_wait just below zero", drain({ drainWait: wait(0, -1) }), "drain_wait"],
-      ["a drain_wait above the limit", drain({ drainWait: wait(3_600) }), "drain_wait"],
-      ["a request_id of 129 characters", drain({ requestId: "x".repeat(129) }), "request_id"],
-      ["a request_id with a space", drain({ requestId: "a b" }), "request_id"],
-    ] as const
-  ).map(([what, call, field]) => invalid("DrainReplica")(what, call, field)),
-];
 
 export const BAD_FIELDS: readonly BadCase[] = [
   ...BAD_VOLUMES,
@@ -394,9 +262,9 @@ export const BAD_FIELDS: readonly BadCase[] = [
   ...READS,
   ...WRITES,
   ...BAD_CHANGES,
-  ...HISTORY,
-  ...RESTORES,
+  ...BAD_REVISIONS,
+  ...BAD_RESTORES,
   ...WATCHES,
-  ...ADMINISTRATION,
+  ...BAD_ADMINISTRATION,
   ...BAD_LOCKS,
 ];

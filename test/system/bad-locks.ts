@@ -1,13 +1,10 @@
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { DurationSchema } from "@bufbuild/protobuf/wkt";
+import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AcquireLockRequestSchema, type LockMode, LockScope } from "#gen/lock_service_pb.js";
 import { ask, type Call } from "../support/raw.js";
-import { type BadCase, locking } from "./bad-case.js";
+import { type BadCase, locking, token, wait } from "./bad-case.js";
 
 type Request = Omit<MessageInitShape<typeof AcquireLockRequestSchema>, "$typeName">;
 
-const wait = (seconds: number, nanos = 0) => create(DurationSchema, { seconds: BigInt(seconds), nanos });
-const token = (text: string) => Buffer.from(text).toString("base64url");
 /** A valid lock request, except for the overridden fields. */
 const acquire = (request: Request): Call => ask(locking.acquireLock, { targets: [{ path: "locked" }], ...request });
 const targets = (...paths: string[]): Call => acquire({ targets: paths.map((path) => ({ path })) });
