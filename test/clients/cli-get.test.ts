@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { buffer } from "node:stream/consumers";
 import { after, type TestContext, test } from "node:test";
 import { FileType } from "@safefile/client";
@@ -54,6 +55,29 @@ test("a snapshot comes in one stream, with its links, names, holes and times, an
   execFileSync("diff", ["-r", "--no-dereference", `${dir}/then`, `${dir}/s`]);
   assert(fs.statSync(`${dir}/s/sparse`).blocks < 600, "the zeros are a hole");
   assert.deepEqual(await readsOf("s"), ["ExportTree"]);
+});
+
+test("on FUSE, which syncfs does not reach, each file is flushed before it gets its name", async (t) => {
+  for (const name of ["a", "sub/b"]) await client.write(`fuse/${name}`, Buffer.from(name));
+  const flushed: string[] = [];
+  const { fsyncSync } = fs;
+  let type = 0;
+  t.mock.method(fs.promises, "statfs", async () => ({ type }));
+  t.mock.method(fs, "fsyncSync", (fd: number) => {
+    const name = fs.readlinkSync(`/proc/self/fd/${fd}`);
+    if (!/\/[ab]$/.test(name)) flushed.push(fs.readFileSync(name, "utf8"));
+    fsyncSync(fd);
+  });
+  syncBuiltinESMExports();
+  t.after(() => {
+    t.mock.restoreAll();
+    syncBuiltinESMExports();
+  });
+  const [EXT4, FUSE] = [0xef53, 0x65735546];
+  for (type of [EXT4, FUSE]) {
+    assert.equal((await get("fuse", `${dir}/${type}`)).code, 0);
+    assert.deepEqual(flushed.sort(), type === FUSE ? ["a", "sub/b"] : []);
+  }
 });
 
 test("I18: a damaged content fails only its file, and leaves the local one", async () => {

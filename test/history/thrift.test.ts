@@ -8,6 +8,7 @@ import type { ListedPack } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { World } from "../support/core.js";
+import { contentOf, Edits, readOf } from "./loans/edits.js";
 
 const DAY_MS = 86_400_000;
 
@@ -60,6 +61,29 @@ test("beside a mirror, a pack of which little has expired waits four weeks", asy
   const sizeBytes = await onDay(0);
   assert.equal(await onDay(27), sizeBytes);
   assert((await onDay(29)) < sizeBytes - 15_000);
+});
+
+test("beside a mirror, an expired lender stays while a large pack would be copied for it", async (t) => {
+  const { core, onDay } = await mirrored(t, {});
+  const edits = new Edits(core);
+  await edits.write("log", randomBytes(100_000));
+  await edits.write("waste", randomBytes(400_000));
+  await onDay(0);
+  // The newest two revisions always stay.
+  for (const line of ["2", "3"]) {
+    await edits.append("log", line);
+    await edits.write("waste", Buffer.from(line));
+  }
+  await edits.write("bulk", randomBytes(900_000));
+  const sizeBytes = await onDay(0);
+  const largest = () => core.history.manifests.known.manifest.packs.find((each) => each.sizeBytes > 900_000)?.name;
+  const heir = largest() ?? assert.fail();
+  assert((await onDay(2)) < sizeBytes - 350_000, "the lender's pack is written anew");
+  assert.equal(largest(), heir);
+  await contentOf(core, "log", 1);
+  await onDay(31);
+  await assert.rejects(contentOf(core, "log", 1), { reason: "BACKUP_VERSION" });
+  assert.deepEqual(await readOf(core, await contentOf(core, "log", 3)), edits.live.get("log"));
 });
 
 for (const [path, day] of [
