@@ -152,6 +152,26 @@ test("restore brings back a deleted directory as it was last, whoever has delete
   }
 });
 
+test("restore of a deletion that several captures have found is partial, and names the commands for the rest", async () => {
+  for (const [tree, isCaptured, options] of [
+    ["spans", true, ""],
+    ["spans-unseen", false, " --to spans-copy"],
+  ] as const) {
+    await mkdir(`${volume}/${tree}`);
+    for (const name of ["a", "b", "c"]) await writeFile(`${volume}/${tree}/${name}`, name);
+    for (const name of ["a", "b", ""]) {
+      await client.captures.run("");
+      await rm(`${volume}/${tree}/${name}`, { recursive: true });
+    }
+    if (isCaptured) await client.captures.run("");
+    const said = await ends(7, `restore ${tree}${options}`);
+    const target = options ? "spans-copy" : tree;
+    assert.deepEqual(await names(target), ["c"]);
+    for (const [, command] of said.matchAll(/`safefile (restore [^`]*)`/g)) await ends(0, command!);
+    assert.deepEqual(await names(target), ["a", "b", "c"]);
+  }
+});
+
 test("rm deletes several paths or none, and one undo brings them back", async () => {
   await write("many/a", "many/b", "many/sub/c");
   await ends(3, "rm many/a many/missing");

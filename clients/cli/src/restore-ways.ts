@@ -1,11 +1,12 @@
 /** `restore` is the one way back for a path. What it is given, and what is at the path, choose the call. */
-import { type DeletedEntry, FileType, isReason } from "@safefile/client";
+import { type DeletedEntry, FileType, isReason, RevisionKind } from "@safefile/client";
 import { rollback } from "./change.js";
 import { type CommandContext, count, filePath, volumePath } from "./command-context.js";
 import { asOfFrom } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { type RestoreFlags, restoreAt } from "./restore.js";
+import { commandsForRest } from "./restore-rest.js";
 import type { RevisionName } from "./revision-name.js";
 import { undelete } from "./revisions.js";
 import { msOf } from "./shown.js";
@@ -34,14 +35,48 @@ export async function restore(context: CommandContext, typed: string, flags: Fla
   }
   const gone = await goneAt(context, path);
   if (gone.file) return await restoreFile(context, gone.file, flags);
-  const asOf = gone.deletedMs === undefined ? context.now() : new Date(gone.deletedMs - 1);
+  await restoreDirectory(context, path, gone, flags);
+}
+
+async function restoreDirectory(context: CommandContext, path: string, gone: Gone, flags: Flags): Promise<void> {
+  const { output } = context;
+  const pointMs = gone.deletedMs === undefined ? context.now().getTime() : gone.deletedMs - 1;
   output.note(`${shownName(path)} was a directory. It comes back as it was before its deletion.`);
-  await restoreAt(context, path, { ...flags, asOf, tree: true });
-  if (gone.earlier > 0)
+  const failure = await restoreAt(context, path, { ...flags, asOf: new Date(pointMs), tree: true }).catch(
+    (error: unknown) => {
+      // The last part of a deletion may have had no file.
+      if (error instanceof CliError && (error.exitCode === EXIT.notFound || error.exitCode === EXIT.partial))
+        return error;
+      throw error;
+    },
+  );
+  const earlierIn = ({ deletions }: Gone) => deletions.filter(({ lastMs, files }) => lastMs <= pointMs && files > 0);
+  let earlier = earlierIn(gone);
+  // One capture may be several operations, and all of them have been taken back.
+  if (earlier.length > 0 && flags.watch && !flags.dryRun && flags.to === undefined)
+    earlier = earlierIn(await goneAt(context, path));
+  const files = earlier.reduce((sum, each) => sum + each.files, 0);
+  if (files > 0)
     output.doubt(
       path,
-      `${count(gone.earlier, "file")} had been deleted earlier; ${output.proposal`ls ${path} -r -l --deleted`} lists what is still gone`,
+      `${count(files, "file")} had been deleted earlier; ${output.proposal`ls ${path} -r -l --deleted`} lists what is still gone`,
     );
+  const outsideMs = earlier.flatMap(({ isOutside, lastMs }) => (isOutside ? lastMs : []));
+  const details = await commandsForRest(context, path, outsideMs, pointMs, flags);
+  if (details.length === 0 && !failure) return;
+  if (details.length === 0) throw failure;
+  if (failure?.exitCode === EXIT.partial) output.note(`safefile: ${failure.message}`);
+  const sentence = `Earlier captures had already found files of ${shownName(path)} deleted, so this may be only the last part of it. To add the rest, run:`;
+  throw new CliError(sentence, EXIT.partial, { details });
+}
+
+/** It may be several operations. */
+interface Deletion {
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly files: number;
+  /** Another program made it, and its times say when it was found. */
+  readonly isOutside: boolean;
 }
 
 interface Gone {
@@ -49,13 +84,12 @@ interface Gone {
   readonly file?: DeletedEntry;
   /** When the deletion of a directory began. Undefined if no capture has seen it yet. */
   readonly deletedMs?: number;
-  /** How many files had gone before that. */
-  readonly earlier: number;
+  /** Of all that is gone there, newest first. */
+  readonly deletions: readonly Deletion[];
 }
 
 async function goneAt({ client, signal }: CommandContext, path: string): Promise<Gone> {
-  /** The first and last time of each deletion, which may be several operations, and how many files it took. */
-  const deletions = new Map<string, { firstMs: number; lastMs: number; files: number }>();
+  const deletions = new Map<string, Deletion>();
   let [file, isUncaptured]: [DeletedEntry | undefined, boolean] = [undefined, false];
   for await (const entry of client.history.deleted(path, { recursive: true, signal })) {
     const { deletion, type } = entry;
@@ -68,15 +102,15 @@ async function goneAt({ client, signal }: CommandContext, path: string): Promise
     const [key, ms] = [deletion.labels["tree-job"] ?? deletion.operationId, msOf(deletion.createTime)];
     const { firstMs = ms, lastMs = ms, files = 0 } = deletions.get(key) ?? {};
     const counted = files + (type === FileType.DIRECTORY ? 0 : 1);
-    deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted });
+    const isOutside = deletion.outside || deletion.kind === RevisionKind.EXTERNAL_DELETE;
+    deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted, isOutside });
   }
   const newestFirst = [...deletions.values()].sort((left, right) => right.lastMs - left.lastMs);
   // The name may have been a file and a directory in turn.
   const fileMs = file?.deletion?.createTime ? msOf(file.deletion.createTime) : Number.POSITIVE_INFINITY;
-  if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file, earlier: 0 };
+  if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file, deletions: [] };
   const deletedMs = isUncaptured ? undefined : newestFirst[0]?.firstMs;
-  const earlier = newestFirst.filter(({ lastMs }) => deletedMs === undefined || lastMs < deletedMs);
-  return { ...(deletedMs && { deletedMs }), earlier: earlier.reduce((sum, { files }) => sum + files, 0) };
+  return { ...(deletedMs && { deletedMs }), deletions: newestFirst };
 }
 
 async function restoreFile(context: CommandContext, { path, last }: DeletedEntry, flags: Flags): Promise<void> {
