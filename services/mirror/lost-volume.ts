@@ -23,7 +23,8 @@ export class NewVolumeRefusedError extends Error {}
 
 /**
  * Call this before the directory is opened, which makes it a volume. A new one may begin only if its mirror answers and has
- * no state. A volume that exists needs no answer. Changes nothing. Throws NewVolumeRefusedError, or NamedFileError.
+ * no state, or is not made yet. A volume that exists needs no answer. Changes nothing. Throws NewVolumeRefusedError, or
+ * NamedFileError.
  */
 export async function assertNotLost(config: Config): Promise<void> {
   if (config.mirrorUrl === undefined || !(await wouldBegin(config))) return;
@@ -63,6 +64,8 @@ async function objectionOf(store: MirrorStore, config: Config): Promise<string |
     );
   } catch (error) {
     if (!(error instanceof MirrorStoreError)) throw error;
+    // If this fails, too, the first error tells more.
+    if (await store.isNotMadeYet?.().catch(() => false)) return undefined;
     return (
       `${volumeRoot} holds no volume, and only its mirror can tell whether one was lost. ${error.message} ` +
       "Nothing was changed. Correct that, and start again. If you know that the volume is new, you can also start once without mirrorUrl."

@@ -77,6 +77,17 @@ test("only a new volume needs its mirror to answer", async (t) => {
   await check(root, `file://${top}/missing`);
 });
 
+test("a new volume starts before its mirror's directory is made, unless a mount seems to be missing", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const [root, top] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  fs.mkdirSync(`${top}/mount-point`);
+  fs.symlinkSync("mount-point/data", `${top}/link`);
+  for (const place of ["mount-point/data", "mount-point/deep/data", "link"])
+    await assert.rejects(check(root, `file://${top}/${place}`), /only its mirror can tell.* does not exist/);
+  await check(root, `file://${top}/later`);
+  assert.deepEqual(fs.readdirSync(top), ["link", "mount-point"]);
+});
+
 test("a process whose .safefile is emptied makes no new volume there, and neither does the next one", async (t) => {
   const cleanup = Cleanup.of(t);
   const [root, mirror] = [await tempVolume(cleanup), await tempVolume(cleanup)];

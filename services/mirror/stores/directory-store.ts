@@ -135,6 +135,13 @@ export class DirectoryStore implements MirrorStore {
     }
   }
 
+  /** A mount point without its mount is empty, and a link into it leads nowhere. */
+  async isNotMadeYet(): Promise<boolean> {
+    const call = this.calls("listed", undefined);
+    const beside = (await call(() => unless(["ENOENT"], readdir(path.dirname(this.root))))) ?? [];
+    return beside.length > 0 && !beside.includes(path.basename(this.root));
+  }
+
   close(): void {
     // It keeps nothing open between calls.
   }

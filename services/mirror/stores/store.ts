@@ -43,6 +43,8 @@ export interface MirrorStore extends MirrorSource {
   removeDrafts(beforeMs: number, signal?: AbortSignal): Promise<void>;
   /** Holds back at least so much room, where other files could take it. 0 frees it. */
   keepSpare?(sizeBytes: number, signal?: AbortSignal): Promise<void>;
+  /** Whether the place of the mirror is missing, and no missing mount seems to be the cause. */
+  isNotMadeYet?(): Promise<boolean>;
   close(): void;
 }
 
