@@ -79,7 +79,19 @@ export class Lineage {
     if (before) await this.arrived(name, before.name);
   }
 
-  /** Call this before the state of that manifest is put. */
+  /** Whether another replica has offered a later manifest. Its prune may then remove files of the state `name`. */
+  async isOvertaken({ epoch }: StateName): Promise<boolean> {
+    const { archive, locationId } = this.dependencies;
+    const later = (await this.notes()).filter(
+      ({ location, manifestName }) => location === locationId && numberOf(manifestName) > epoch,
+    );
+    if (later.length === 0) return false;
+    // Notes beyond the present manifest are left over where `history/` has come back from a backup.
+    const present = numberOf((await archive.manifests.current()).name);
+    return later.some(({ manifestName }) => numberOf(manifestName) <= present);
+  }
+
+  /** Call this before the state of that manifest is put, or a prune removes what only earlier ones name. */
   async offer(manifestName: string): Promise<void> {
     const { volume, locationId } = this.dependencies;
     await orFromReserve(async () => {

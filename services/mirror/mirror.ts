@@ -184,10 +184,14 @@ export class Mirror {
         if (attempt === PRUNE_ATTEMPTS_MAX) throw this.unpruned(error as Error);
         // A full mirror takes the present state only after all else has gone.
         await this.shipper.lineage.newest(undefined, signal);
-        const { manifest } = await archive.manifests.durable();
-        // No round may still ship an earlier manifest.
+        const { name, manifest } = await archive.manifests.durable();
+        // No round may still ship an earlier manifest. Those of other replicas learn that from the offer.
         await abandoning(this.rounds, signal);
-        await remove(manifest);
+        const isOffered = await this.shipper.lineage.offer(name).then(
+          () => true,
+          (cause: unknown) => (isFull(cause) ? false : Promise.reject(cause)),
+        );
+        await remove(isOffered ? manifest : undefined);
         await store.keepSpare?.(0, signal);
       }
     await remove();

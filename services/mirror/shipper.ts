@@ -177,7 +177,7 @@ export class Shipper {
     throw new Error(`compaction or another replica was faster than the transfer, ${ATTEMPTS_MAX} times in a row`);
   }
 
-  /** False if the mirror has changed meanwhile. */
+  /** False if the mirror has changed meanwhile, or another replica is about to change it. */
   private async shipOnce(shipment: Shipment, signal: AbortSignal): Promise<boolean> {
     const { volume, archive, store, sealer } = this.dependencies;
     const { objects, unread } = await this.objectsIn(shipment.manifest);
@@ -198,13 +198,15 @@ export class Shipper {
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
     const state: State = { ...shipment, ...name, format: await openFormat(volume), objects, lost };
     await this.lineage.offer(name.manifestName);
+    if (await this.lineage.isOvertaken(name)) return false;
     const bytes = encodeState(state);
     await store.put(name.key, sealed(sealer, name.key, [bytes]), signal);
     this.sentBytes += bytes.length;
     await this.lineage.confirm(name, this.newest, signal);
     await this.holdings.arrived(name.key, signal);
     this.newest = { name, state };
-    return true;
+    // A prune that offers its manifest after this look finds the state, and keeps its files.
+    return !(await this.lineage.isOvertaken(name));
   }
 
   private async sendAll(files: readonly MirrorFile[], signal: AbortSignal): Promise<void> {

@@ -123,6 +123,29 @@ test("a prune removes the packs with which failed rounds have filled the mirror"
   assert.deepEqual(await scene.newest(one), ["a@1=1", "a@3=3"]);
 });
 
+for (const step of ["list manifests", "put manifests"])
+  test(`another replica's round begins again if a prune of a full mirror takes its packs at "${step}"`, async (t) => {
+    const scene = await Scene.start(t);
+    const [one, other] = [await scene.member(), await scene.member()];
+    await one.write("a", "1");
+    await one.ship();
+    for (const content of ["2", "3"]) await one.write("a", content);
+    one.seen.before = (call) => (call.startsWith("put") ? Promise.reject(full()) : undefined);
+    let hasSent = false;
+    const prune = async (): Promise<void> => {
+      other.seen.before = undefined;
+      await one.history.purge({ path: "a" as FilePath, revision: 2, isRecursive: false, dryRun: false });
+      await assert.rejects(one.mirror.prune(NEVER), /no space/);
+    };
+    other.seen.before = (call) => {
+      hasSent ||= call.startsWith("put packs");
+      return hasSent && call.startsWith(step) ? prune() : undefined;
+    };
+    await other.ship();
+    assert.deepEqual(await scene.newest(other), ["a@1=1", "a@3=3"]);
+    if (step === "list manifests") assert.equal(scene.files("manifests/*").length, 2, "no state lacks files");
+  });
+
 test("a prune removes the earlier states even if a full volume cannot make the next one", async (t) => {
   const scene = await Scene.start(t);
   const one = await scene.member();
