@@ -92,29 +92,38 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   await assert.rejects(client.closeIncident("none"), /names no incident/);
 });
 
-test("an accident after a calm capture has its own alarm and good state, up to three", async () => {
+test("an accident after a calm capture has its own alarm and good state; the first three and the last two stay", async () => {
   const capturedMs: number[] = [];
   const good: string[] = [];
-  for (let round = 0; round < 4; round++) {
+  for (let round = 0; round < 6; round++) {
     shell("again", `for n in {1..30}; do echo work > ${round}-$n; done`);
     const beforeMs = Date.now();
     await capture("again");
     capturedMs.push(beforeMs, Date.now());
     good.push(stateOf("again"));
     shell("again", `for each in ${round}-* 0-*; do echo damage ${round} > $each; done`);
-    const told = await run(0, "capture", "again");
-    assert.match(told, /ALARM: Other programs .*\n.*`safefile restore again --tree/);
+    if (round < 5) await capture("again");
+    else assert.match(await run(0, "capture", "again"), /ALARM: Other programs .*\n.*`safefile restore again --tree/);
   }
   const alarms = (await alarmsOf("again")).reverse();
   assert.deepEqual(
     alarms.map(({ message }) => /An earlier alarm is still open/.test(message)),
-    [false, true, true],
+    [false, true, true, true, true],
   );
+  assert.deepEqual(
+    alarms.map(({ message }) => /Safefile closes this one/.test(message)),
+    [false, false, false, true, true],
+  );
+  assert.equal((await client.snapshots.list("again")).length, 5);
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
-  for (const at of [1, 0]) {
-    shell("", alarms[at]!.alarm!.command);
-    assert.equal(stateOf("again"), good[at]);
+  for (const [at, round] of [
+    [4, 5],
+    [1, 1],
+    [0, 0],
+  ] as const) {
+    await run(0, ...alarms[at]!.alarm!.command.split(" ").slice(1));
+    assert.equal(stateOf("again"), good[round]);
   }
   for (const { incidentId } of alarms) await client.closeIncident(incidentId);
   assert.deepEqual(await client.snapshots.list("again"), []);

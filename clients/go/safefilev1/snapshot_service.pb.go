@@ -35,7 +35,7 @@ const (
 	SnapshotRole_SNAPSHOT_ROLE_RESTORE_POINT SnapshotRole = 1
 	// The state before a capture that found many changes. It goes by itself unless an alarm follows.
 	SnapshotRole_SNAPSHOT_ROLE_PRECAUTION SnapshotRole = 2
-	// A state before the damage of an open alarm. Only CloseIncident deletes it.
+	// A state before the damage of an open alarm. It goes only when the alarm is closed.
 	SnapshotRole_SNAPSHOT_ROLE_GOOD_STATE SnapshotRole = 3
 )
 

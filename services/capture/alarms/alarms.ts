@@ -13,8 +13,11 @@ import { globsOf } from "../../read/query/snapshot-scope.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { precautionsOf } from "./precautions.js";
 
-/** Each alarm holds snapshots, and a build that rewrites much of a tree would open one each day. */
-const OF_TREE_MAX = 3;
+/**
+ * Each alarm holds snapshots, and a build that rewrites much of a tree opens one each day. So of the open alarms of a
+ * tree only these stay: no further damage pushes out the first, and alarms that nobody has closed hide no new one.
+ */
+const STAYING = { first: 3, last: 2 };
 const CALM_MIN = 5;
 
 /**
@@ -35,10 +38,8 @@ export class Alarms {
    * a more damaged state. After a calm capture, damage is another accident, and the work in between needs its own good state.
    */
   async covers(tree: string): Promise<boolean> {
-    const findings = await this.findingsOf(tree);
-    const newest = findings.at(-1);
+    const newest = (await this.findingsOf(tree)).at(-1);
     if (!newest) return false;
-    if (findings.length >= OF_TREE_MAX) return true;
     const seeing = (await this.history.captures()).filter(({ path }) => isWithin(tree, path));
     return !seeing.some(({ states }) => states.some((state) => isCalmAfter(newest, state)));
   }
@@ -76,6 +77,8 @@ export class Alarms {
     // The damage may have filled the volume (I20).
     await orFromReserve(() => this.history.snapshotting.revise(change));
     await orFromReserve(() => this.look());
+    for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
+      await this.close(id);
   }
 
   /** Records the incidents that are missing. */
@@ -121,6 +124,10 @@ export class Alarms {
 
 const UNNAMED = { incarnation: "", subject: "", operation: "", revision: 0, traceId: "" };
 
+/** The incidents of the open alarms of exactly that tree, oldest first. */
+const alarmsOf = (all: readonly Snapshot[], tree: string): string[] =>
+  all.flatMap(({ path, role }) => (path === tree && role?.is === "good state" && role.finding ? role.incident : []));
+
 /** Whether a capture after the finding has found nothing, or a hundredth of the files lost at most. */
 function isCalmAfter({ timeMs, files }: Finding, { endMs, lastMs, counts }: CapturedState): boolean {
   if (lastMs <= timeMs) return false;
@@ -142,7 +149,12 @@ function noticeOf({ snapshots = [], captures }: Manifest, snapshot: Snapshot, { 
     (each) => each.id < id && each.role?.is === "good state" && each.role.finding && isWithin(path, each.path),
   );
   const earlier = isSecond ? " An earlier alarm is still open: unless its damage was undone, go back by that one." : "";
-  const message = `${what}${earlier} Its state before that is kept until this incident is closed. To go back, stop the cause and run \`${command}\`.`;
+  const before = snapshots.filter((each) => each.id < id);
+  const limit =
+    alarmsOf(before, path).length < STAYING.first
+      ? ""
+      : ` While ${STAYING.first} earlier alarms of this tree are open, Safefile closes this one after ${STAYING.last} later ones.`;
+  const message = `${what}${earlier}${limit} Its state before that is kept until this incident is closed. To go back, stop the cause and run \`${command}\`.`;
   const alarm = { ...finding, snapshot: name, snapshotMs, command };
   return { kind: "ALARM" as const, createTimeMs: timeMs, path, message, alarm };
 }

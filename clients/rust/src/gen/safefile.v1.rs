@@ -5617,7 +5617,7 @@ pub enum SnapshotRole {
     RestorePoint = 1,
     /// The state before a capture that found many changes. It goes by itself unless an alarm follows.
     Precaution = 2,
-    /// A state before the damage of an open alarm. Only CloseIncident deletes it.
+    /// A state before the damage of an open alarm. It goes only when the alarm is closed.
     GoodState = 3,
 }
 impl SnapshotRole {

@@ -593,7 +593,7 @@ export enum SnapshotRole {
   PRECAUTION = 2,
 
   /**
-   * A state before the damage of an open alarm. Only CloseIncident deletes it.
+   * A state before the damage of an open alarm. It goes only when the alarm is closed.
    *
    * @generated from enum value: SNAPSHOT_ROLE_GOOD_STATE = 3;
    */
