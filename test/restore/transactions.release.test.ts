@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { AdminService, OverwritePolicy, RestoreAction, RevisionKind, type SafefileClient } from "@safefile/client";
@@ -98,6 +98,7 @@ test("files go back by one transaction, each with its own revision, and so does 
   const { id, state, items } = await run(client, request);
   assert.equal(state, "SUCCEEDED");
   assert.deepEqual(names.filter(isBack), names);
+  assert.deepEqual(new Set(names.map((name) => statSync(at(name)).mode & 0o777)), new Set([0o640]));
   assert.equal(await operationsOf(client, names), 1);
   const revisions = new Map(items.map(({ path, revision }) => [path, revision]));
   assert.deepEqual(
