@@ -65,6 +65,8 @@ export class TreeLayout {
     await forEachInSlices(wanted, ({ path, change, seen }) => {
       if (change && seen === "") for (const at of ancestorsOf(path)) over.add(at);
     });
+    // A directory with a step of its own has its rights there. If that step fails, `withParents` asks for them.
+    await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));
     const look = async (path: FilePath): Promise<void> => {
       if (!(await this.directories.at(path))) this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };
