@@ -1,9 +1,12 @@
 /** The walk of a live tree for a change of all of it. Listings and captures have their own, which can be resumed. */
 
 import { EntryNotNamedError, PathNotPlainError } from "../../errors/index.js";
+import { eachOf } from "../../model/each.js";
 import { byText, mapInSlices, sortedInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { type EntryType, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+
+const LISTS_PARALLEL = 16;
 
 export interface WalkedEntry {
   readonly path: FilePath;
@@ -78,13 +81,19 @@ export class Trees {
     return all;
   }
 
-  /** The paths of `all`, from the listings alone. */
+  /** The paths of `all` in any order, from the listings alone. It lists the directories of one depth side by side. */
   async paths(directory: FilePath): Promise<FilePath[] | "large"> {
-    const paths: FilePath[] = [];
-    const list = ({ path }: WalkedEntry) => entriesIn(this.volume, path);
-    for await (const [{ path }, isLeft] of walk<WalkedEntry>({ path: directory, type: "directory" }, list))
-      if (!isLeft && paths.push(path) > this.entriesMax) return "large";
-    return paths;
+    const paths = [directory];
+    const isLarge = (): boolean => paths.length > this.entriesMax;
+    for (const unlisted = [directory]; unlisted.length > 0; )
+      await eachOf(unlisted.splice(0), LISTS_PARALLEL, async (each) => {
+        for (const { path, type } of isLarge() ? [] : await entriesIn(this.volume, each)) {
+          if (isLarge()) return;
+          paths.push(path);
+          if (type === "directory") unlisted.push(path);
+        }
+      });
+    return isLarge() ? "large" : paths;
   }
 }
 
