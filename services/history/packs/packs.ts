@@ -14,7 +14,7 @@ import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
-import { joined } from "./bytes.js";
+import { joined, sha256Of } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import {
   decodeChange,
@@ -102,7 +102,8 @@ export class Packs implements PackDependencies {
 
   async file(ref: PackRef): Promise<PackFile> {
     try {
-      return await this.files.load(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
+      const key = cacheKeyOf(ref, () => ref.name + asKey(ref.sha256));
+      return await this.files.load(key, () => PackFile.open(this, ref));
     } catch (error) {
       // A head table is built again instead.
       if (!this.onDamage || !(error instanceof PackDamagedError) || ref.name.endsWith(".heads")) throw error;
@@ -134,7 +135,8 @@ export class Packs implements PackDependencies {
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
         if (revision !== undefined && change.revision !== revision && !change.external) continue;
-        if (!this.recent.includes(ref.name)) this.recent = [...this.recent.slice(1 - RECENT_MAX), ref.name];
+        if (this.recent.at(-1) !== ref.name)
+          this.recent = [...this.recent.filter((name) => name !== ref.name), ref.name].slice(-RECENT_MAX);
         return found;
       }
     }
@@ -274,8 +276,10 @@ export class Packs implements PackDependencies {
     if (pieces.reduce((sum, { length }) => sum + length, 0) !== content.sizeBytes) throw mismatch();
     const end = Math.min(content.sizeBytes, offset + limit);
     const { sha256 } = content;
-    const digest = sha256 && offset === 0 && end === content.sizeBytes ? createHash("sha256") : undefined;
-    if (!digest)
+    const expected = offset === 0 && end === content.sizeBytes ? sha256 : undefined;
+    // For a small content, a Hash object costs more than the hashing.
+    const digest = expected && end > YIELD_BYTES ? createHash("sha256") : undefined;
+    if (!expected)
       for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
         await this.checkLoose(piece, piece.lender ?? { sha256: sha256!, sizeBytes: content.sizeBytes });
     let [index, pieceAt] = [0, 0];
@@ -290,7 +294,7 @@ export class Packs implements PackDependencies {
       }
       position += part.length;
       digest?.update(part);
-      if (position === end && sha256 && digest && !digest.digest().equals(sha256)) throw mismatch();
+      if (position === end && expected && !(digest?.digest() ?? sha256Of(part)).equals(expected)) throw mismatch();
       yield part;
     }
   }
@@ -323,8 +327,20 @@ export class Packs implements PackDependencies {
   private cached(file: PackFile, block: Block): Promise<Buffer> {
     const cache = block.kind === BlockKind.contents ? this.contents : this.tables;
     // By its place: a salvaged pack has a block that never reads under the number of a sound one.
-    return cache.load(`${file.ref.name}/${block.offset}/${block.length}`, () => file.read(block));
+    const key = cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
+    return cache.load(key, () => file.read(block));
   }
+}
+
+const cacheKeys = new WeakMap<PackRef | Block, string>();
+
+/** V8 hashes each new string anew, and a tree asks for the same few packs and blocks many times for each path. */
+function cacheKeyOf(of: PackRef | Block, make: () => string): string {
+  const known = cacheKeys.get(of);
+  if (known) return known;
+  const key = make();
+  cacheKeys.set(of, key);
+  return key;
 }
 
 /** For `Packs.loans`: the keys of the revisions `first` to `last` of each path, sorted. No path may come twice. */
