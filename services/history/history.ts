@@ -17,6 +17,7 @@ import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { isFull } from "../volume/spending.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
+import { isQuicklyMerged } from "./compaction/merges.js";
 import type { CopyOf } from "./compaction/rewrite.js";
 import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
@@ -166,12 +167,13 @@ export class History {
     return { logicalBytes, storedBytes };
   }
 
-  /** Packs all that is resolved, and merges packs. Removes no revision. */
-  compact({ mergeAll = false, signal }: { mergeAll?: boolean; signal?: AbortSignal } = {}): Promise<void> {
+  /** Packs all that is resolved, and merges packs; with `isQuick` only small ones. Removes no revision. */
+  compact(options: { mergeAll?: boolean; isQuick?: boolean; signal?: AbortSignal } = {}): Promise<void> {
+    const { mergeAll = false, isQuick, signal } = options;
     return this.maintain("packing and merging", signal, async (run) => {
       await this.barrier.seal();
       await this.packAndRetire(run, signal);
-      await run.withRetries(() => run.shrink(undefined, mergeAll));
+      await run.withRetries(() => run.shrink(undefined, mergeAll, isQuick ? isQuicklyMerged : undefined));
       if (mergeAll) await run.withRetries(() => run.tendTables(true));
     });
   }

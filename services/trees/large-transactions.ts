@@ -179,7 +179,7 @@ export class LargeTransactions {
     });
     if ((archive.manifests.known.manifest.heads?.length ?? 0) > TABLES_MAX) {
       const warn = (error: unknown) => this.dependencies.warn("compaction failed; it is tried again", error);
-      const merged = this.merging.run(() => history.compact().catch(warn));
+      const merged = this.merging.run(() => history.compact({ isQuick: true }).catch(warn));
       await abandoning(merged, signal);
     }
     return undefined;

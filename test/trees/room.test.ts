@@ -1,6 +1,6 @@
 /** How a large transaction leaves memory and time to the rest of its replica. */
 import assert from "node:assert/strict";
-import { hash } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
@@ -96,4 +96,28 @@ test("a transaction stages few paths at once beside other changes, and many when
   t.mock.method(performance, "now", () => nowMs);
   await core.write("other", "");
   assert.equal(await mostIn("beside"), 4);
+});
+
+test("a transaction that finds many head tables waits for the merge of small packs, and not of large ones", async (t) => {
+  const core = await (await World.start(t)).core({ format: 3 });
+  const put = async (name: string, bytes: Buffer): Promise<void> => {
+    const content = { offset: 0, sizeBytes: bytes.length, sha256: hash("sha256", bytes, "buffer") };
+    const fields = { ...content, path: name as FilePath, precondition: ANYTHING, mode: undefined, mtimeNs: undefined };
+    const read = async function* () {
+      yield bytes;
+    };
+    const large = { intents: [new SentWrites().add(fields)], read };
+    const usual = { requestId: "", identity: "", validateOnly: false, priority: 0, labels: {}, traceId: "" };
+    await core.submit({ ...usual, intents: [], large, asked: name, lockWaitMs: 60_000, signal: t.signal });
+  };
+  const manifest = () => core.archive.manifests.known.manifest;
+  for (let at = 0; at < 4; at++) await put(`large/${at}`, randomBytes(9 * 1024 * 1024));
+  const large = manifest().packs.map(({ name }) => name);
+  for (let at = 0; at < 30; at++) await put(`small/${at}`, Buffer.from(`${at}`));
+  const { heads = [], packs } = manifest();
+  assert(heads.length <= 4 && packs.length <= 8, `${heads.length} tables and ${packs.length} packs`);
+  assert.deepEqual(
+    packs.map(({ name }) => name).filter((name) => large.includes(name)),
+    large,
+  );
 });

@@ -212,11 +212,11 @@ export class Maintenance {
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
-  async shrink(plan: RetentionPlan | undefined, isEager: boolean): Promise<void> {
+  async shrink(plan: RetentionPlan | undefined, isEager: boolean, takes = (_: ListedPack) => true): Promise<void> {
     const first = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
     if (first.packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
-    const sets = await this.due.of(first, plan, isEager);
+    const sets = await this.due.of({ ...first, packs: first.packs.filter(takes) }, plan, isEager);
     const failures: unknown[] = [];
     for (const set of sets) {
       const sources = this.successors.latest(set);

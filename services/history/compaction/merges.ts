@@ -11,12 +11,17 @@ const SMALL_BYTES = 256 * 1024;
 const GAIN = 16;
 /** Beside a mirror, a pack is merged no more once fewer of its kind than this would fit together. */
 const LAST_FAN_IN = 8;
+const QUICK = { entriesMax: 2_000, bytesMax: 8 * 1024 ** 2 };
 
 const tierOf = ({ sizeBytes }: ListedPack): number =>
   Math.ceil(Math.log(Math.max(1, sizeBytes / SMALL_BYTES)) / Math.log(FAN_IN));
 
 const entriesOf = ({ changes, receipts }: ListedPack): number => Math.max(changes, receipts);
 const bytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;
+
+/** Whether a caller may have to wait for the merge of a pack. Those of large trees would take minutes together. */
+export const isQuicklyMerged = (pack: ListedPack): boolean =>
+  entriesOf(pack) <= QUICK.entriesMax && bytesOf(pack) <= QUICK.bytesMax;
 
 /** The sets of packs that are due for merging; with `isEager`, all that fit together. */
 export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMax = Infinity): ListedPack[][] {
