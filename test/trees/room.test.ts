@@ -12,11 +12,13 @@ import { Throttle } from "../../services/history/packs/throttle.js";
 import type { Sent } from "../../services/model/large-change.js";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
+import { Trees } from "../../services/read/query/tree.js";
 import type { HeadEntry } from "../../services/storage/journal/packed.js";
 import { DraftHeads } from "../../services/trees/draft-heads.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
 import { all } from "../support/all.js";
 import { World } from "../support/core.js";
+import { plant } from "./scene.js";
 
 const digestOf = (text: string): Buffer => hash("sha256", text, "buffer");
 const fieldsOf = (at: number) => ({
@@ -120,4 +122,15 @@ test("a transaction that finds many head tables waits for the merge of small pac
     packs.map(({ name }) => name).filter((name) => large.includes(name)),
     large,
   );
+});
+
+test("the walk before a move finds each path of a tree, and gives up above its limit", async (t) => {
+  const world = await World.start(t);
+  const { volume } = await world.core({ format: 3 });
+  const tops = Array.from({ length: 20 }, (_, at) => `tree/${at}`);
+  await plant(world.root, Object.fromEntries(tops.map((top) => [`${top}/deep/file`, ""])));
+  const paths = ["tree", ...tops.flatMap((top) => [top, `${top}/deep`, `${top}/deep/file`])];
+  const within = (entriesMax: number) => new Trees(volume, entriesMax).paths("tree" as FilePath);
+  assert.deepEqual([...(await within(paths.length))].sort(), paths.sort());
+  assert.equal(await within(paths.length - 1), "large");
 });
