@@ -68,7 +68,7 @@ test("an answer says what history does not know: files of other programs, and re
   await client.applyRetention({ path: "mixed" });
 
   const listed = await run("ls", "mixed", "--as-of", time.toISOString());
-  assert.deepEqual([listed.code, listed.stdout], [7, "caf�E9�\nsame\n"]);
+  assert.deepEqual([listed.code, String(Buffer.from(listed.stdout, "latin1"))], [7, "caf�E9�\nsame\n"]);
   for (const line of [
     /changed: left out: It was written by another program later/,
     /pruned: left out: .* retention has removed/,
