@@ -107,7 +107,12 @@ test("encrypted packs answer for the past, and a lost one hides no change and no
   const between = { base: { snapshot: "one" }, target: { snapshot: "two" } };
   assert.match(String((await diffOf(client, "d", { ...between, patch: true })).patch), /^-one\n\+second$/m);
   assert.equal((await collect(client.history.operations("d"))).length, 2);
-  assert.equal((await client.history.usage("d")).usages[0]?.revisions, 6n);
+  // The removal has changed the directory's time. That revision is not in the log, but it counts.
+  assert.deepEqual(
+    (await collect(client.revisions("d"))).map(({ minor }) => minor),
+    [true, false],
+  );
+  assert.equal((await client.history.usage("d")).usages[0]?.revisions, 7n);
 
   await first.stop();
   for (const name of packsIn(volume).filter((each) => !older.includes(each) && !each.endsWith(".heads")))
