@@ -21,11 +21,11 @@ export const trees: Chapter = {
   },
 
   "sync puts back what a program of another host has renamed": async ({ run, shell, outside, shows, localTree }) => {
-    await shell("mkdir -p notes/full notes/empty; echo a > notes/a; echo b > notes/full/b");
-    await run("sync notes notes");
-    await outside("notes", "for name in *; do mv $name $name.old; done");
-    await run("sync notes notes --delete");
-    await shows("notes", await localTree("notes"));
+    await shell("mkdir -p handbook/full handbook/empty; echo a > handbook/a; echo b > handbook/full/b");
+    await run("sync handbook handbook");
+    await outside("handbook", "for name in *; do mv $name $name.old; done");
+    await run("sync handbook handbook --delete");
+    await shows("handbook", await localTree("handbook"));
   },
 
   "releases are deployed and switched back": async ({ run, shell, shows, localTree }) => {
