@@ -43,8 +43,11 @@ for (const turns of [1, 20, UNLOGGED_MAX]) {
   test(`a runner stays a bounded number of steps ahead and writes few entries, if one takes ${turns} turns`, async () => {
     const log = pacedLog(turns);
     const recorder = new RestoreRecorder(log, JOB, firstStatus(JOB));
+    // Parallel steps may end in any order.
+    const ended: number[] = [];
     await eachOf(PLACES, PARALLEL, async (place) => {
       await nextTurn();
+      ended.push(place);
       recorder.add(place, STEP, STEP);
       await recorder.keepUp();
       assert.ok(recorder.progress.filesDone - recorder.status.progress.filesDone < UNLOGGED_MAX + PARALLEL);
@@ -52,7 +55,7 @@ for (const turns of [1, 20, UNLOGGED_MAX]) {
     await recorder.flush();
     assert.deepEqual(
       log.entries.flatMap(({ done }) => done),
-      PLACES,
+      ended,
     );
     assert.ok(log.entries.length <= PLACES.length / (UNLOGGED_MAX / 2) + 1, `${log.entries.length} entries`);
   });
