@@ -173,7 +173,8 @@ export class Lookout {
     const isGone = await this.losses.isTakenAway(tree);
     const bounds = await this.losses.bounds(oldest, signal);
     watched.files = bounds.files;
-    if (!isGone && bounds.lost < this.thresholdOf(bounds.files)) return false;
+    const least = this.thresholdOf(bounds.files);
+    if (!isGone && (bounds.lost < least || !(await this.losses.mayHaveLost(oldest, least, signal)))) return false;
     for (const [at, precaution] of [...precautions.entries()].reverse()) {
       const since = await this.losses.count(precaution, signal);
       if (since.deleted + since.rewritten < (isGone ? 1 : this.thresholdOf(since.files))) continue;

@@ -55,6 +55,30 @@ export class LossCounter {
     return bounds;
   }
 
+  /**
+   * Whether other programs have made the newest revision of `count` recent paths. Only those can be lost, so on a tree
+   * that callers keep busy, this spares `count` its search in the history of each path.
+   */
+  async mayHaveLost(snapshot: Snapshot, count: number, signal: AbortSignal | undefined): Promise<boolean> {
+    let found = 0;
+    const recent: FilePath[] = [];
+    const isEnough = async (): Promise<boolean> => {
+      await eachOf(recent.splice(0), PARALLEL, async (path) => {
+        if (await this.isOfOthers(path).catch(ignoreDamage)) found += 1;
+      });
+      return found >= count;
+    };
+    for await (const { path, head, isRecent, isHot } of this.pathsOf(snapshot, signal))
+      if (isRecent && (isHot || head?.revision !== 1) && recent.push(path) >= BATCH && (await isEnough())) return true;
+    return await isEnough();
+  }
+
+  private async isOfOthers(path: FilePath): Promise<boolean> {
+    const { revisions } = this.dependencies;
+    for await (const newest of revisions.back(path, await revisions.head(path))) return isOutside(newest);
+    return false;
+  }
+
   async count(snapshot: Snapshot, signal: AbortSignal | undefined): Promise<Losses> {
     const counts = { files: 0, deleted: 0, rewritten: 0 };
     const recent: FilePath[] = [];
