@@ -4,7 +4,7 @@ import { budgetBytesOf } from "../../services/memory/governor.js";
 import { type Kill, type Usage, WARM_UP_MS, warmMsOf } from "./recording.js";
 
 const GROWTH_MB_MAX = 10;
-const SNAPSHOT_MS_MAX = 5_000;
+export const SNAPSHOT_MS_MAX = 5_000;
 const SENT_FACTOR_MAX = 3;
 
 const DEFAULTS = loadConfig({});

@@ -2,7 +2,7 @@ import { buffer } from "node:stream/consumers";
 import { isReason, type PathNote, type SnapshotProgress } from "@safefile/client";
 import type { Dice } from "../../test/locks/leases/dice.js";
 import { sha256Of } from "./content.js";
-import type { Span } from "./goals.js";
+import { SNAPSHOT_MS_MAX, type Span } from "./goals.js";
 import { OUTSIDE } from "./outsider.js";
 import type { Patience } from "./patience.js";
 import { type Listing, Picture } from "./picture.js";
@@ -66,6 +66,7 @@ export class Photographer {
     );
     const madeMs = Date.now();
     this.calls.push({ fromMs: startMs, toMs: madeMs });
+    if (madeMs - startMs > SNAPSHOT_MS_MAX) process.stderr.write(`snapshot ${name} took ${madeMs - startMs} ms\n`);
     this.uncaptured.set(name, snapshot.uncapturedPaths);
     // Where its capture says that it left a file out, the last change from outside may be missing.
     for (const [path, revision] of floors)
