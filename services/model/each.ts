@@ -21,7 +21,8 @@ export async function eachOf<T>(
       await act(item, index).catch((error: unknown) => failures.push(error));
     }
   };
-  await Promise.all(Array.from({ length: Math.min(parallel, all.length) }, work));
+  // Without a worker, no item would be done, and the call would succeed.
+  await Promise.all(Array.from({ length: Math.min(Math.max(1, parallel), all.length) }, work));
   if (failures.length > 0) throw failures[0];
 }
 
