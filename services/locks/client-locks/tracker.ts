@@ -24,6 +24,11 @@ interface Known {
  */
 export class Tracker implements EventListener {
   private readonly known = new Map<LeaseId, Known>();
+  /**
+   * The entries that ended before and since the start of the latest poll. Slower servers, and a poll that is under way,
+   * still show them. No id is used twice.
+   */
+  private over: [Set<LeaseId>, Set<LeaseId>] = [new Set(), new Set()];
   private readonly away = new Set<LockServer>();
   private readonly ending: (() => Promise<void>)[] = [];
   private users = 0;
@@ -94,10 +99,14 @@ export class Tracker implements EventListener {
     this.away.delete(server);
     const [what = "", id = ""] = text.split(" ", 2);
     const line = parseRow(id, `h${text.slice(what.length + id.length + 2)}`, 0);
-    if (!line || !this.beginning) return;
+    if (!line || !this.beginning || this.isOver(line)) return;
     if (what === "holds") this.holds(server, line);
     else if (what === "waits") this.waits(server, line);
     else this.ends(server, id as LeaseId, what);
+  }
+
+  private isOver({ entry }: LockRow): boolean {
+    return this.over.some((ids) => ids.has(entry.id));
   }
 
   private knownOf(line: LockRow): Known {
@@ -140,6 +149,8 @@ export class Tracker implements EventListener {
     const [why, more = ""] = what.split(".", 2);
     const reason = Buffer.from(more, "base64url").toString();
     const { state, line } = known;
+    // After "ends" a request may ask again. And the slower servers may still have to tell of its grant.
+    if (state === "holding" ? why !== "ends" : why === "circles" || why === "leaves") this.over[1].add(id);
     if (state === "holding") {
       this.known.delete(id);
       if (why === "breaks") this.tell({ kind: "BROKEN", line, reason });
@@ -156,14 +167,16 @@ export class Tracker implements EventListener {
   /** Polls the lock tables. A difference that shows twice in a row was not reported, and is corrected. */
   private async look(): Promise<void> {
     const before = new Set(this.known.values());
-    const lines = new Map((await everyone(this.quorum)).map((line) => [line.entry.id, line]));
+    this.over = [this.over[1], new Set()];
+    const listed = (await everyone(this.quorum)).filter((line) => !this.isOver(line));
+    const lines = new Map(listed.map((line) => [line.entry.id, line]));
     for (const server of this.quorum.servers) if (server.isConnected) this.away.delete(server);
     if (this.isBehind) return this.beginAnew([...lines.values()]);
     for (const known of before) {
       const { id } = known.line.entry;
       const found = lines.get(id);
       if (this.known.get(id) !== known) continue;
-      known.missing = found?.state === known.state ? 0 : known.missing + 1;
+      known.missing = found && found.state === known.state ? 0 : known.missing + 1;
       if (known.missing < 2) continue;
       if (found) this.correct(known, found);
       else if (known.state === "holding" && (await this.mayLast(id))) return this.beginAnew([...lines.values()]);
