@@ -8,7 +8,7 @@ import type { Revisions } from "../../read/query/revisions.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { isOutside } from "../../read/query/timeline.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { knownOf } from "../engine/pairing.js";
 import { isGone } from "../gone.js";
@@ -63,8 +63,10 @@ export class LossCounter {
     let found = 0;
     const recent: FilePath[] = [];
     const isEnough = async (): Promise<boolean> => {
-      await eachOf(recent.splice(0), PARALLEL, async (path) => {
-        if (await this.isOfOthers(path).catch(ignoreDamage)) found += 1;
+      const paths = recent.splice(0);
+      const heads = await this.dependencies.revisions.headsOf(paths).catch(ignoreDamage);
+      await eachOf([...paths.entries()], PARALLEL, async ([at, path]) => {
+        if (await this.isOfOthers(path, heads?.[at]).catch(ignoreDamage)) found += 1;
       });
       return found >= count;
     };
@@ -73,9 +75,9 @@ export class LossCounter {
     return await isEnough();
   }
 
-  private async isOfOthers(path: FilePath): Promise<boolean> {
+  private async isOfOthers(path: FilePath, head: Head | undefined): Promise<boolean> {
     const { revisions } = this.dependencies;
-    for await (const newest of revisions.back(path, await revisions.head(path))) return isOutside(newest);
+    for await (const newest of revisions.back(path, head ?? (await revisions.head(path)))) return isOutside(newest);
     return false;
   }
 

@@ -9,7 +9,7 @@ import { hardLinkOf } from "../../model/hard-link.js";
 import { sameTarget } from "../../model/link.js";
 import { onlyPath, type PathChange } from "../../model/record.js";
 import { statMember, touchMember } from "../../storage/journal/members.js";
-import { ignoreDamage, sameRights } from "../../storage/protocol/heads.js";
+import { type Head, ignoreDamage, sameRights } from "../../storage/protocol/heads.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Entry, Looked, Scanner, Wanted } from "../../volume/scan/scanner.js";
@@ -19,6 +19,7 @@ import { leftOutBy } from "./difference.js";
 import { type Item, isProven, leaveUnpublished, needsNoLook, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
+const HEADS_AT_ONCE = 64;
 /** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
 const ROUNDS_MAX = 3;
 /** A change time is this much older than the volume's clock before it proves anything. Hosts of a network volume date files. */
@@ -65,7 +66,11 @@ export class Comparison {
   /** Gives the hot ones their heads. */
   async readHeads(items: readonly Item[]): Promise<void> {
     const hot = items.filter(({ isHot }) => isHot);
-    await eachOf(hot, PARALLEL, (item) => this.readHead(item));
+    for (let from = 0; from < hot.length; from += HEADS_AT_ONCE) {
+      const some = hot.slice(from, from + HEADS_AT_ONCE);
+      const found = await this.dependencies.revisions.headsOf(some.map(({ path }) => path));
+      await eachOf([...some.entries()], PARALLEL, ([at, item]) => this.readHead(item, found[at]));
+    }
   }
 
   /** Examines those of `items` again whose heads have changed since they were read, unless they are the same. */
@@ -123,8 +128,8 @@ export class Comparison {
     return items.filter((item) => changed.has(item));
   }
 
-  private async readHead(item: Item): Promise<void> {
-    const head = await this.dependencies.revisions.head(item.path);
+  private async readHead(item: Item, found: Head | undefined): Promise<void> {
+    const head = found ?? (await this.dependencies.revisions.head(item.path));
     item.record = head;
     item.head = head && entryOf(onlyPath(head.record, item.path));
     if (needsNoLook(item.head, item.walked?.stat) && !item.looked) item.verdict = "same";

@@ -12,7 +12,7 @@ import type { Recover } from "../../write/pipeline/recover.js";
 export interface CaptureDependencies extends HistoryDependencies {
   readonly limits: HistoryLimits & BackupLimits;
   readonly history: Pick<History, "upgrade" | "tryExactTrees" | "maintain" | "barrier" | "pack" | "retirement">;
-  readonly revisions: Pick<Revisions, "head">;
+  readonly revisions: Pick<Revisions, "head" | "headsOf">;
   readonly clock: Pick<Clock, "nowMs">;
   readonly index: Index;
   readonly announcer: Announcer;
