@@ -1,7 +1,7 @@
 /** Two hosts on the fake disk. test/network/stale-names.ts shows the same on real file servers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readWhole, withoutStaleNames } from "../../services/volume/stale-names.js";
+import { readWhole, untilFresh, withoutStaleNames } from "../../services/volume/stale-names.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
 import { UNDISTURBED } from "../sim/meddling.js";
@@ -60,5 +60,17 @@ test("a mount that stays stale is no missing file, and repeats within repeats do
   const disk = new FakeDisk("ordered", Date.now);
   const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", { ...UNDISTURBED, turn }));
   await assert.rejects(withoutStaleNames(volume).readSmall(volume.control("note")), { code: "ESTALE" });
-  assert.equal(opens, 12);
+  assert.equal(opens, 65);
+});
+
+test("a file that is replaced during every pause is read by a repeat that follows at once", async () => {
+  let [calls, isCurrent] = [0, false];
+  const read = async (): Promise<string> => {
+    // The first calls lose their race against the other host.
+    if (++calls > 20 && isCurrent) return "read";
+    isCurrent = true;
+    setImmediate(() => (isCurrent = false));
+    throw failure("ESTALE", "fsync");
+  };
+  assert.equal(await untilFresh(read), "read");
 });
