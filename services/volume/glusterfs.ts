@@ -1,5 +1,5 @@
 import type { FileCalls } from "./calls.js";
-import { askServer } from "./native.js";
+import { askForFile, askServer } from "./native.js";
 import { fsync } from "./pool.js";
 import { staleIfDropped } from "./stale-names.js";
 import { unless } from "./volume.js";
@@ -11,7 +11,9 @@ import { unless } from "./volume.js";
  */
 export async function askForSize(fd: number, path: string): Promise<void> {
   // A volume that refuses flushes has no writer either.
-  await unless(["EROFS", "EINVAL"], fsync(fd)).catch((error: unknown) => {
+  await unless(["EROFS", "EINVAL"], fsync(fd)).catch(async (error: unknown) => {
+    // Otherwise the next open may find the dropped file again.
+    await askForFile(path);
     throw staleIfDropped(error);
   });
   await askServer(path);

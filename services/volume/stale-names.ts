@@ -9,11 +9,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
 
 /**
- * The pauses before each repeat. Together they outlast the two seconds for which GlusterFS may remember a small file.
+ * The pauses before each repeat. Together they outlast the three seconds for which GlusterFS and the kernel keep a name.
  * A failed call teaches the client the new file, which the other host may replace again during a pause. So several
  * repeats follow each pause at once.
  */
-const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(200)].flatMap((ms) => [ms, 0, 0, 0]);
+const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(320)].flatMap((ms) => [ms, 0, 0, 0]);
 
 /** The calls of a volume that change nothing, and that steady.ts does not repeat whole. */
 const LOOKS = ["examine", "xattrs", "acl", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;

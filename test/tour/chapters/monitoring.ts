@@ -28,6 +28,7 @@ export const monitoring: Chapter = {
   },
 
   "the report shows all replicas, and no call that failed": async ({ stage, admin }) => {
+    assert.match((await admin("top --count 1")).stdout, /serving/);
     const { replicas, activity, warnings } = (await admin("report --json")).json;
     assert.equal(replicas.length, stage.hostCount);
     assert.deepEqual(
@@ -35,7 +36,6 @@ export const monitoring: Chapter = {
       [0, 0, []],
       JSON.stringify(activity),
     );
-    assert.match((await admin("top --count 1")).stdout, /serving/);
   },
 
   // After the report: a rebuild refuses changes for a moment, and the clients repeat them by themselves.
