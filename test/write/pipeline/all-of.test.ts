@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { allOf } from "../../../services/model/each.js";
+import { allOf, eachOf } from "../../../services/model/each.js";
 
 test("several calls at once give their results in order", async () => {
   assert.deepEqual(await allOf([Promise.resolve(1), undefined, setImmediate("x")]), [1, undefined, "x"]);
@@ -18,4 +18,10 @@ test("when several calls at once fail, the first error is thrown, but only after
   assert.equal(isTold, false, "what it works with could be let go of");
   slow.resolve();
   await told;
+});
+
+test("every item is done, also where a share of the parallel calls is below one", async () => {
+  const done: number[] = [];
+  await eachOf([1, 2, 3], 0.5, async (item) => done.push(item));
+  assert.deepEqual(done, [1, 2, 3]);
 });
