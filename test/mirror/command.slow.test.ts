@@ -113,3 +113,15 @@ test("a repair fetches packs from the mirror, also when all of history/ is gone"
   await again.client.write("a", Buffer.from("3"));
   await again.client.waitForMirror();
 });
+
+test("the status of a mirror names what a schedule leaves out of the history", async (t) => {
+  const { volume, start } = await served(t);
+  const { run } = await start();
+  mkdirSync(`${volume}/share/tmp`, { recursive: true });
+  await run(0, "capture", "share", "--exclude", "tmp", "--every", "1h");
+  await run(0, "capture");
+  // A slow comparison says that it was not whole.
+  await eventually(async () =>
+    assert.match(await run(0, "mirror", "status"), /^live files .*, except what a schedule excludes: .*tmp/m),
+  );
+});

@@ -1,6 +1,7 @@
 import { EntryState, FileType, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { shownName } from "./names.js";
+import { excludeText } from "./tree-excludes.js";
 
 /** A comparison of a large volume takes minutes, and `safefile status` makes it. This look only has to be a warning. */
 const LOOK_MS_MAX = 2_000;
@@ -12,6 +13,8 @@ export interface Uncaptured {
   readonly example: string | undefined;
   /** False if the look has ended before it had seen the whole volume. */
   readonly isCounted: boolean;
+  /** The globs that schedules exclude. The look has passed over those files, and the history lacks them. */
+  readonly storedExclude?: readonly string[];
   /** Why the service has not compared, if it has refused or failed. */
   readonly problem: string | undefined;
 }
@@ -22,7 +25,7 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
   const options = { signal: signal ? AbortSignal.any([signal, late]) : late };
   try {
     for await (const { event } of client.captures.status("", options)) {
-      if (event.case === "summary") return { ...found, isCounted: true };
+      if (event.case === "summary") return { ...found, isCounted: true, storedExclude: event.value.storedExclude };
       if (event.case !== "entry" && event.case !== "problem") continue;
       // A write makes its parents without a revision, and a rebuild makes them again.
       const isNoLoss =
@@ -43,12 +46,14 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
 }
 
 export function uncapturedText(found: Uncaptured, output: CommandContext["output"]): string {
-  const { files, example = "", isCounted, problem } = found;
+  const { files, example = "", isCounted, problem, storedExclude = [] } = found;
   const status = output.proposal`status`;
   if (files > 0) {
     const some = `${isCounted ? "" : "at least "}${files} ${files === 1 ? "is" : "are"}`;
     return `${some} not in the mirror as on the volume, such as ${shownName(example)}, since no capture has stored that. ${status} lists them`;
   }
+  if (storedExclude.length > 0)
+    return `all are in the history, except what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`;
   if (isCounted) return "all are in the history";
   const why = problem ? `not compared (${problem})` : `not all compared within ${LOOK_MS_MAX / 1_000} s`;
   return `${why}. The mirror lacks what no capture has stored, which ${status} lists`;

@@ -24,7 +24,7 @@ const TREES_MAX = 5;
 const NONE_SEEN = "none that you may see";
 
 interface Part {
-  readonly document: object;
+  readonly document: { readonly alarms?: readonly object[]; readonly [field: string]: unknown };
   readonly lines: readonly string[];
 }
 

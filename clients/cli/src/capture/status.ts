@@ -35,6 +35,8 @@ export async function status(context: CommandContext, typed: string | undefined,
   const isProtected = differing + entriesFailed === 0n && !gone;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
+  // Damage that a capture has stored does not differ from the history.
+  const alarmed = safety.document.alarms?.length ? ", but an alarm is open" : "";
   await output.item(
     { ...summaryDocument(summary), protected: isProtected, ...safety.document },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
@@ -43,7 +45,7 @@ export async function status(context: CommandContext, typed: string | undefined,
       : undefined,
     gone ? `${treeText(path)} is gone: nothing is there. ${output.proposal`log ${path}`} has its history` : undefined,
     isProtected
-      ? `${treeText(path)} is protected: ${entries(entriesExamined)}, none differs from its history`
+      ? `${treeText(path)} is protected: ${entries(entriesExamined)}, none differs from its history${alarmed}`
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,
