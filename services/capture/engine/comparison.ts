@@ -3,6 +3,7 @@ import { hotAmong } from "../../history/coordination/offer.js";
 import { entryOf } from "../../history/heads/entry.js";
 import { claimAt } from "../../history/manifest/tree-claim.js";
 import { sameDirectoryRights } from "../../model/acl.js";
+import { BATCH } from "../../model/batches.js";
 import { sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { hardLinkOf } from "../../model/hard-link.js";
@@ -19,7 +20,6 @@ import { leftOutBy } from "./difference.js";
 import { type Item, isProven, leaveUnpublished, needsNoLook, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
-const HEADS_AT_ONCE = 64;
 /** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
 const ROUNDS_MAX = 3;
 /** A change time is this much older than the volume's clock before it proves anything. Hosts of a network volume date files. */
@@ -66,8 +66,8 @@ export class Comparison {
   /** Gives the hot ones their heads. */
   async readHeads(items: readonly Item[]): Promise<void> {
     const hot = items.filter(({ isHot }) => isHot);
-    for (let from = 0; from < hot.length; from += HEADS_AT_ONCE) {
-      const some = hot.slice(from, from + HEADS_AT_ONCE);
+    for (let from = 0; from < hot.length; from += BATCH) {
+      const some = hot.slice(from, from + BATCH);
       const found = await this.dependencies.revisions.headsOf(some.map(({ path }) => path));
       await eachOf([...some.entries()], PARALLEL, ([at, item]) => this.readHead(item, found[at]));
     }
