@@ -115,6 +115,13 @@ test("an accident after a calm capture has its own alarm and good state; the fir
     [false, false, false, true, true],
   );
   assert.equal((await client.snapshots.list("again")).length, 5);
+  assert.match(replica.logs(), /rewritten 60 files in again.*an alarm is open/);
+  await client.snapshots.create("again", "late");
+  assert.match(
+    await run(0, "snapshot", "list", "again"),
+    /^(before-.*the good state, with the files of .*\n){5}late .*may hold the damage of an open alarm/,
+  );
+  await client.snapshots.delete("late");
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
   for (const [at, round] of [

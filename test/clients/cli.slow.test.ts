@@ -278,7 +278,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
   const args = ["restore", "t", "--tree", "--as-of", "10m", "--include", "*.a", "--include", "*.b", "--dry-run"];
   const done = await run(...args);
   assert.equal(done.code, 0);
-  assert.match(done.stdout, /would restore t\/a to revision 1\n1 file would be restored, 1 needed nothing; 10 B/);
+  assert.match(done.stdout, /would restore t\/a to revision 1\n1 path would be restored, 1 needed nothing; 10 B/);
   assert.deepEqual(asked[0]!.include, ["*.a", "*.b"]);
   assert.equal(asked[0]!.dryRun, true);
   assert.equal(asked[0]!.point.case, "asOfTime");

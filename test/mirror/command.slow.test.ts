@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
@@ -123,5 +123,9 @@ test("the status of a mirror names what a schedule leaves out of the history", a
   // A slow comparison says that it was not whole.
   await eventually(async () =>
     assert.match(await run(0, "mirror", "status"), /^live files .*, except what a schedule excludes: .*tmp/m),
+  );
+  writeFileSync(`${volume}/share/new`, "not captured");
+  await eventually(async () =>
+    assert.match(await run(0, "mirror", "status"), /share\/new.* also lacks what a schedule excludes: .*tmp/),
   );
 });

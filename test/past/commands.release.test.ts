@@ -203,7 +203,7 @@ test("the log of a directory has one entry for a transaction, whose id works for
   const planned = await run("restore", "logged", "--tree", "--as-of-operation", result.operationId, "--dry-run");
   assert.match(
     planned.stdout,
-    /^would restore logged\/first to revision 1\n1 file would be restored, 7 needed nothing/,
+    /^would restore logged\/first to revision 1\n1 path would be restored, 7 needed nothing/,
   );
 });
 

@@ -159,7 +159,7 @@ test("a replica that is not root", { skip: !IS_ROOT && "files of other users nee
     for (const restored of [11, 0])
       assert.match(
         await sf("restore owners --tree --snapshot owned"),
-        new RegExp(`^${restored} files restored[^]*11 entries did not keep their owner`),
+        new RegExp(`^${restored} paths restored[^]*11 entries did not keep their owner`),
       );
   });
 

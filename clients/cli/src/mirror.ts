@@ -61,7 +61,8 @@ export async function waitForMirror(context: CommandContext): Promise<void> {
   const uncaptured = await uncapturedIn(context);
   const line = `${mirror.url} has all that was acknowledged before ${mirror.completeTime}`;
   await output.result({ ...mirror, uncaptured }, line);
-  if (uncaptured.files > 0 || !uncaptured.isCounted) output.note(`live files: ${uncapturedText(uncaptured, output)}`);
+  const lacksAny = uncaptured.files > 0 || !uncaptured.isCounted || uncaptured.storedExclude?.length;
+  if (lacksAny) output.note(`live files: ${uncapturedText(uncaptured, output)}`);
 }
 
 /** `mirror verify` */

@@ -197,7 +197,7 @@ export function remarksOn(
 export function summary(progress: RestoreProgress, dryRun: boolean): string {
   const would = dryRun ? "would be " : "";
   const parts = [
-    `${count(Number(progress.filesRestored), "file")} ${would}restored`,
+    `${count(Number(progress.filesRestored), "path")} ${would}restored`,
     `${progress.filesSkipped} needed nothing`,
   ];
   if (progress.filesDeleted > 0n) parts.push(`${progress.filesDeleted} ${would}deleted`);

@@ -1,5 +1,5 @@
-import { type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
-import { noteAlarms } from "./capture/open-alarms.js";
+import { type Incident, type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
+import { noteAlarms, openAlarms, overlap } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -72,10 +72,13 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
 }
 
 /** `snapshot list [PATH]` */
-export async function listSnapshots({ client, output, signal }: CommandContext, typed: string | undefined) {
+export async function listSnapshots(context: CommandContext, typed: string | undefined) {
+  const { client, output, signal } = context;
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
+  const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
+  const alarms = hasAlarm ? await openAlarms(context, "") : [];
   const width = Math.max(0, ...snapshots.map(({ name }) => name.length));
-  await output.items(snapshots, documentOf, (each) => lineOf(each, width));
+  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, snapshots, alarms)));
 }
 
 /** `snapshot delete NAME...` */
@@ -112,10 +115,21 @@ function documentOf(snapshot: Snapshot) {
   };
 }
 
-function lineOf(snapshot: Snapshot, width: number): string {
+/** A good state is made when the damage is found and before it is stored, so its own time would mislead. */
+function alarmNote(snapshot: Snapshot, all: readonly Snapshot[], alarms: readonly Incident[]): string | undefined {
+  const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;
+  if (own) return `the good state, with the files of ${timeText(own.snapshotTime)}`;
+  const isAfterDamage = all
+    .slice(0, all.indexOf(snapshot))
+    .some(({ name, path }) => overlap(path, snapshot.path) && alarms.some(({ alarm }) => alarm?.snapshot === name));
+  return isAfterDamage ? "may hold the damage of an open alarm" : undefined;
+}
+
+function lineOf(snapshot: Snapshot, width: number, ofAlarm: string | undefined): string {
   const { name, createTime, expireTime, identity, exclude, captured, leftOutCount, uncapturedPaths } = snapshot;
   const notes = [
     ROLES[snapshot.role],
+    ofAlarm,
     expireTime && `expires ${timeText(expireTime)}`,
     identity && `by ${shownName(identity)}`,
     exclude.length > 0 && `excludes ${exclude.map(excludeText).join(" ")}`,

@@ -72,7 +72,7 @@ async function follow(context: CommandContext, captureId: string): Promise<Captu
         // The bar begins anew below the line.
         bar?.stop();
         bar = undefined;
-        const line = `${entries(progress.entriesTotal)} to capture, in ${roomText(room)}`;
+        const line = `at most ${entries(progress.entriesTotal)} to capture, in ${roomText(room)}`;
         await output.item({ event: "room", ...roomDocument(room) }, line);
       }
       // A capture that is over at once needs no bar.

@@ -1,17 +1,27 @@
-import { SafefileError } from "@safefile/client";
+import { type Incident, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 
-/** Tells whoever has just captured `path` of its open alarms. The capture has done its work, also if they cannot be listed. */
-export async function noteAlarms({ client, output, signal }: CommandContext, path: string): Promise<void> {
+/** Whether one of two trees lies in the other. */
+export const overlap = (left: string, right: string): boolean => isWithin(left, right) || isWithin(right, left);
+
+/** The open alarms at, above and below `path`. None if the caller may not list them: they only add to other output. */
+export async function openAlarms({ client, signal }: CommandContext, path: string): Promise<Incident[]> {
+  const alarms: Incident[] = [];
   try {
     for await (const incident of client.incidents({ unresolvedOnly: true, signal }))
-      if (incident.alarm && (isWithin(incident.path, path) || isWithin(path, incident.path)))
-        for (const [at, line] of alarmLines(output, incident).entries())
-          output.note(at === 0 ? `ALARM: ${line}` : line);
+      if (incident.alarm && overlap(incident.path, path)) alarms.push(incident);
   } catch (error) {
     if (!(error instanceof SafefileError)) throw error;
   }
+  return alarms;
+}
+
+/** Tells the caller that has just captured `path` of its open alarms. */
+export async function noteAlarms(context: CommandContext, path: string): Promise<void> {
+  const { output } = context;
+  for (const incident of await openAlarms(context, path))
+    for (const [at, line] of alarmLines(output, incident).entries()) output.note(at === 0 ? `ALARM: ${line}` : line);
 }
