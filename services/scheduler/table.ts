@@ -224,14 +224,14 @@ export const WAITS = {
   },
   instant: {
     for: "the instant of a snapshot or of the mirror to end",
-    who: "another instant; a barrier, since packing stops at the instant; a batch of a capture and a large transaction, whose commits would spoil it",
+    who: "another instant; a barrier, since packing stops at the instant; a batch of a capture and a large transaction, whose commits would spoil it; a rewrite of packs, which would overtake its packing",
     limit:
-      "an instant 10 minutes, a barrier as above. A commit 2 s, doubled for each spoiled attempt up to 32 s; then it spoils the instant",
+      "an instant 10 minutes, a barrier as above, a rewrite 5 s. A commit 2 s, doubled for each spoiled attempt up to 32 s; then it spoils the instant",
   },
   pack: {
     for: "a pack that another replica is writing",
     who: "a batch of a capture, since a series of them would overtake that pack each time",
-    limit: "one pack, or 60 s; then it goes ahead",
+    limit: "one pack, and as long as the earlier batches have taken: from 0.5 to 60 s. Then it goes ahead",
   },
   mirror: {
     for: "a pack from the mirror",

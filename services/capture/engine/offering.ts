@@ -30,8 +30,8 @@ const OPERATION_PATHS_MAX = 1000;
 const SHARE_MIN = 32;
 /** Files that borrow would be stored whole there, so they get so many more attempts. */
 const LENT_ATTEMPTS_MAX = 3;
-/** How long a batch lets a pack of another replica go first. */
-const RIVAL_MS_MAX = 60_000;
+/** A batch lets a pack of another replica go first for as long as earlier batches have taken, within these bounds. */
+const RIVAL_MS = { min: 500, max: 60_000 };
 
 /** What one swap has done. */
 interface Swapped {
@@ -47,6 +47,7 @@ export class Offering {
   private share = PATHS_MAX;
   private readonly throttle: Throttle;
   private waitedFor = "";
+  private firstBatchMs: number | undefined;
 
   constructor(
     private readonly dependencies: CaptureDependencies,
@@ -91,7 +92,8 @@ export class Offering {
 
   /**
    * Batches follow each other closely, so each of them would overtake a compaction that takes longer. It waits for one
-   * pack only, since the packs of a busy rival follow each other closely, too.
+   * pack only, since the packs of a busy rival follow each other closely, too. A short capture starves no rival, so it
+   * waits little: the file may be one that a failed swap has left.
    */
   private async yieldToRivals(): Promise<void> {
     const { volume, archive, incarnation } = this.dependencies;
@@ -105,7 +107,9 @@ export class Offering {
       }
       return undefined;
     };
-    const patience = { msMax: RIVAL_MS_MAX, signal: this.request.signal };
+    this.firstBatchMs ??= performance.now();
+    const msMax = Math.min(RIVAL_MS.max, Math.max(RIVAL_MS.min, performance.now() - this.firstBatchMs));
+    const patience = { msMax, signal: this.request.signal };
     this.waitedFor = (await waitForReplica("pack", patience, look, (name) => name?.split(".")[1])) ?? this.waitedFor;
   }
 

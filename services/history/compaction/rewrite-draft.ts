@@ -4,15 +4,19 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { OperationId } from "../../model/operation.js";
+import { currentTask } from "../../scheduler/task.js";
+import { waitForReplica } from "../../scheduler/waits.js";
 import { renameOnce } from "../../volume/repeats.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { loansFrom } from "../loans/borrowers.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import type { Current } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Expired } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { DRAFT, discard } from "../writers/new-table.js";
 
+const INSTANT_WAIT_MS = 5_000;
 const NAME = /^draft\.([0-9A-Z]{26}\.[0-9]+)\.([0-9]+)\.rewrite$/;
 
 export const draftNameOf = (operation: OperationId, { erasures = 0 }: Manifest): string =>
@@ -45,6 +49,7 @@ export async function bringForward(dependencies: HistoryDependencies, draft: Lis
   const placeOf = ({ name }: ListedPack) => volume.control(`${PACKS_DIRECTORY}/${name}`);
   let pack = draft;
   try {
+    if (currentTask()?.pausable) await yieldToInstant(dependencies);
     // After a power cut, a pack that is ahead of the manifest would prove a loss.
     const { manifest } = await archive.manifests.durable();
     const { generation } = manifest;
@@ -59,6 +64,14 @@ export async function bringForward(dependencies: HistoryDependencies, draft: Lis
     await discard(dependencies, [draft, pack]).catch(() => undefined);
     throw error;
   }
+}
+
+/** The draft outlasts the packing of an instant, whereas its swap would make that begin again. */
+async function yieldToInstant({ archive: { manifests } }: HistoryDependencies): Promise<void> {
+  const { instant } = (await manifests.current()).manifest;
+  if (!instant?.struck) return;
+  const makerIn = ({ manifest }: Current) => (manifest.instant?.id === instant.id ? instant.incarnation : undefined);
+  await waitForReplica("instant", { msMax: INSTANT_WAIT_MS }, () => manifests.current(), makerIn);
 }
 
 async function stillFits({ archive }: HistoryDependencies, origin: Origin, now: Manifest): Promise<boolean> {

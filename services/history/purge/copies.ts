@@ -2,6 +2,7 @@
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
+import { giveWay } from "../../scheduler/waits.js";
 import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
@@ -23,7 +24,7 @@ interface Seen extends RevisionId {
   readonly isEdit: boolean;
 }
 
-/** `named` need not be in the packs any more. */
+/** `named` need not be in the packs any more. It reads the whole store, so its task gives way meanwhile. */
 export async function copiesOf(archive: Archive, named: readonly Omit<Named, "reason">[]): Promise<Copies> {
   const holders = new Map<string, Seen>();
   for (const { operation, path, revision, digest } of named)
@@ -64,6 +65,7 @@ function addEdits(byPath: ReadonlyMap<FilePath, Seen[]>, holders: Map<string, Se
 
 async function* revisionsIn(archive: Archive, onDamage: () => void): AsyncGenerator<Seen> {
   for await (const record of archive.records(onDamage)) {
+    await giveWay();
     const change = changeIn({ record });
     if (!change) continue;
     const { path, kind, external } = change;

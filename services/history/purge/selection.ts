@@ -90,11 +90,11 @@ export async function select(
   for (const head of heads) {
     const { path } = head;
     const newest = await tables.find(manifest, path);
+    // The path is forgotten by now, and may have a new file. Without a head, every pack would be asked for it.
+    if (!newest || newest.revision < head.revision) continue;
     const { stretches, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
     isDoubtful ||= !isWhole;
     const tenures = new Map(tenuresOf(manifest, path, stretches).map((each) => [each.last, each]));
-    // Another purge has forgotten the path meanwhile, and these are the revisions of a new file.
-    if (!newest || newest.revision < head.revision) continue;
     const same = newest.revision === head.revision ? newest : await dependencies.archive.at(path, head.revision);
     if (same && same.operation !== head.operation) continue;
     hasGaps ||= stretches.some(({ pack, first, last }) => !pack && (only === 0 || (first <= only && only <= last)));

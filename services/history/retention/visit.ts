@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from "node:util";
+import { isBelow, isWithin } from "../../model/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { dueMsOf, fromRow, type Row } from "../heads/entry.js";
@@ -10,6 +12,8 @@ import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
 /** So many new entries are in memory at most. Then they become a table. */
 const ENTRIES_MAX = 20_000;
+/** After so many paths of marked trees, the progress is worth a swap. */
+const JUDGED_MIN = 5_000;
 
 export const isVisitDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
   dueTrees.length > 0 || heads.some(({ dueMs }) => dueMs <= nowMs);
@@ -41,10 +45,20 @@ export class Visit {
     const { nowMs, throttle } = this.plan;
     // Those of the plan, whose policies, pins and holds judge the paths.
     const { dueTrees = [] } = this.manifest;
-    for (const { path, mark } of dueTrees) {
-      for await (const head of tables.within(this.manifest, path, "", { throttle })) await this.judge(head);
-      const isOther = (each: { path: string; mark: number }): boolean => each.path !== path || each.mark !== mark;
-      await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isOther) }));
+    const tops = dueTrees.filter(({ path }) => !dueTrees.some((other) => isBelow(path, other.path)));
+    const done: typeof tops = [];
+    let judged = 0;
+    for (const top of tops) {
+      for await (const head of tables.within(this.manifest, top.path, "", { throttle })) {
+        await this.judge(head);
+        judged += 1;
+      }
+      done.push(...dueTrees.filter(({ path }) => isWithin(path, top.path)));
+      // Small trees share a swap, since each swap overtakes the packs that other replicas are writing.
+      if (judged < JUDGED_MIN && top !== tops.at(-1)) continue;
+      const isLeft = (each: typeof top): boolean => !done.some((one) => isDeepStrictEqual(one, each));
+      await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isLeft) }));
+      judged = 0;
     }
     const { manifest } = this;
     const visited = (manifest.heads ?? []).filter(({ dueMs }) => dueMs <= nowMs);
