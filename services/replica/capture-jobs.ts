@@ -27,7 +27,9 @@ export function buildCapturing(
   const store = new JobStore(engine.volume, CAPTURES);
   const schedules = new ScheduleStore(store);
   const warn = (what: string, error: unknown): void => log.warn({ error: String(error) }, what);
-  const alarms = new Alarms(engine.history, incidents);
+  const alarms = new Alarms(engine.history, incidents, (incident, alarm) =>
+    log.warn({ incident, alarm }, "an alarm is open"),
+  );
   const lookout = new Lookout({ ...engine, warn }, schedules, alarms, limits);
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,

@@ -115,7 +115,7 @@ test("an accident after a calm capture has its own alarm and good state; the fir
     [false, false, false, true, true],
   );
   assert.equal((await client.snapshots.list("again")).length, 5);
-  assert.match(replica.logs(), /rewritten 60 files in again.*an alarm is open/);
+  assert.match(replica.logs(), /rewritten 60 of the 60 files in again.*an alarm is open/);
   await client.snapshots.create("again", "late");
   assert.match(
     await run(0, "snapshot", "list", "again"),

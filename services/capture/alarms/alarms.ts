@@ -31,6 +31,8 @@ export class Alarms {
   constructor(
     private readonly history: Pick<History, "snapshotting" | "snapshots" | "captures" | "manifests">,
     private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end">,
+    /** Called at the replica that has recorded the incident. */
+    private readonly onOpened: (incident: string, message: string) => void,
   ) {}
 
   /**
@@ -88,8 +90,8 @@ export class Alarms {
     for (const snapshot of manifest.snapshots ?? []) {
       const { role } = snapshot;
       if (role?.is !== "good state" || !role.finding) continue;
-      if (!this.recorded.has(role.incident))
-        await this.incidents.keep(role.incident, noticeOf(manifest, snapshot, role.finding));
+      const notice = !this.recorded.has(role.incident) && noticeOf(manifest, snapshot, role.finding);
+      if (notice && (await this.incidents.keep(role.incident, notice))) this.onOpened(role.incident, notice.message);
       open.add(role.incident);
     }
     this.recorded = open;

@@ -181,8 +181,6 @@ export class Lookout {
       const good = beginningOf(precautions, at);
       const losses = good === precaution ? since : await this.losses.count(good, signal);
       await this.alarms.open(good, { ...losses, isGone, captureId, timeMs: Date.now() });
-      const what = `Other programs have deleted ${losses.deleted} and rewritten ${losses.rewritten} files in ${tree || "the volume"}.`;
-      this.dependencies.warn("an alarm is open; `safefile incidents` shows the way back", what);
       return true;
     }
     return false;

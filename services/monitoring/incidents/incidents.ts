@@ -79,9 +79,11 @@ export class Incidents {
     await this.attempt(incident.message, () => this.ledger.add(incident));
   }
 
-  /** Records an incident that lasts until `end` in any replica, unless one with this id exists. Throws if it cannot. */
-  async keep(id: string, noticed: Noticed): Promise<void> {
-    if (await this.ledger.add({ ...this.complete(noticed), id })) this.tell();
+  /** Records an incident that lasts until `end` in any replica. False if one with this id exists. Throws if it cannot. */
+  async keep(id: string, noticed: Noticed): Promise<boolean> {
+    const isNew = await this.ledger.add({ ...this.complete(noticed), id });
+    if (isNew) this.tell();
+    return isNew;
   }
 
   async end(id: string): Promise<void> {
