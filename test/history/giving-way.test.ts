@@ -1,12 +1,14 @@
-/** Retention in the background, beside tasks of higher priority. */
+/** Retention and purges, beside tasks of higher priority at the same replica or at another one. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { isRewriteDraft } from "../../services/history/compaction/rewrite-draft.js";
+import { withDue } from "../../services/history/manifest/due.js";
 import { NewPack } from "../../services/history/writers/new-pack.js";
+import type { FilePath } from "../../services/model/path.js";
 import { type Core, World } from "../support/core.js";
-import { FAST, numbersOf, purge } from "./forget/scene.js";
-import { keptOf, policy, textOf, upTo } from "./kept.js";
-import { until } from "./snapshots/scene.js";
+import { beside, FAST, numbersOf, purge } from "./forget/scene.js";
+import { keptOf, pack, policy, textOf, upTo } from "./kept.js";
+import { snap, until } from "./snapshots/scene.js";
 
 const PATHS = ["a", "b", "c"];
 
@@ -88,4 +90,71 @@ test("a purge beside a paused rewrite leaves no byte of what it removes", async 
   await core.history.tend();
   for (const path of PATHS) assert.ok(!(await numbersOf(core, path)).includes(3));
   assert.deepEqual((await packsOn(core)).filter(isRewriteDraft), []);
+});
+
+test("a purge lets packing go first while it searches the store for copies", async (t) => {
+  const { core } = await start(t);
+  const { archive } = core;
+  const storedPaths = archive.storedPaths.bind(archive);
+  let [packing, hasPacked, hadPacked] = [undefined as Promise<unknown> | undefined, false, false];
+  t.mock.method(archive, "storedPaths", async function* (onDamage: () => void) {
+    packing ??= arriving(core, () => core.history.maintain("packing", undefined, async () => (hasPacked = true)));
+    yield* storedPaths(onDamage);
+    hadPacked = hasPacked;
+  });
+  await purge(core, "a", { revision: 1 });
+  await packing;
+  assert.ok(hadPacked);
+});
+
+test("a purge does not look for a forgotten path in packs that never had it", async (t) => {
+  const { core } = await start(t);
+  const others = (await core.history.manifests.current()).manifest.packs.map(({ name }) => name);
+  await core.write("secret", "password");
+  await core.remove("secret");
+  const asked = t.mock.method(core.history.packs, "path");
+  assert.equal((await purge(core, "secret")).removed.revisions, 2);
+  const names = asked.mock.calls.map((call) => call.arguments[0].name);
+  assert.deepEqual([names.length > 0, names.filter((name) => others.includes(name))], [true, []]);
+});
+
+test("a rewrite lets the instant of another replica end before its swap", async (t) => {
+  const { world, core } = await start(t);
+  const other = await world.core(FAST);
+  await other.write("other", "1");
+  const { promise: mayPack, resolve } = Promise.withResolvers<void>();
+  const packAll = other.history.pack.bind(other.history);
+  const packing = t.mock.method(other.history, "pack", () => mayPack.then(() => packAll()));
+  const making = beside([core], snap(other, "s", { path: "other" as FilePath }));
+  await until(() => other.scheduler.list().some(({ name, awaited }) => name === "instant" && !awaited));
+  await until(async () => (await core.history.manifests.current()).manifest.instant?.struck !== undefined);
+  let isOver = false;
+  const tending = core.history.tend().finally(() => (isOver = true));
+  await until(() => isOver || core.scheduler.list().some(({ awaited }) => awaited?.what.startsWith("the instant")));
+  const pruned = await prunedOf(core);
+  resolve();
+  await Promise.all([making, tending]);
+  assert.deepEqual([pruned, packing.mock.callCount(), await prunedOf(core)], [0, 1, PATHS.length]);
+});
+
+test("retention visits many small trees in one swap, and judges a path of two of them once", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  await core.history.upgrade();
+  const paths = upTo(20).map((number) => `${number}`);
+  for (const path of paths) for (const revision of upTo(4)) await core.write(path, textOf(path, revision));
+  await pack(core);
+  const { manifests } = core.history;
+  await core.history.setPolicies(() => paths.map((path) => policy({ path: path as FilePath, last: 1 })));
+  await manifests.update((now) => ({ ...now, dueTrees: now.dueTrees?.filter(({ path }) => path !== "") }));
+  const visit = async () => {
+    const { generation } = manifests.known.manifest;
+    await core.history.maintain("prune", undefined, async (run) => run.findExpired(await run.plan("")));
+    const { manifest } = manifests.known;
+    return { swaps: manifest.generation - generation, expired: manifest.packs[0]?.expired?.changes };
+  };
+  const first = await visit();
+  assert.ok(first.swaps <= 3, `${first.swaps} swaps`);
+  assert.deepEqual([first.expired, manifests.known.manifest.dueTrees], [40, []]);
+  await manifests.update((now) => withDue(withDue(now, [""]), ["1"]));
+  assert.deepEqual([(await visit()).expired, manifests.known.manifest.dueTrees], [80, []]);
 });

@@ -185,7 +185,7 @@ export class Packs implements PackDependencies {
     const incomplete = new Set<string>();
     let open: { hash: string; head: Buffer | undefined; changes: Buffer[] } | undefined;
     const closed = ({ hash, head, changes }: NonNullable<typeof open>) =>
-      new StoredPath(ref, head, changes, !incomplete.has(hash));
+      new StoredPath(ref, hash, head, changes, !incomplete.has(hash));
     for (const block of file.blocksOf(BlockKind.revisions)) {
       const raw = await scanned(file, block, scan);
       if (!raw) incomplete.add(hashPartOf(block.firstKey));

@@ -3,7 +3,9 @@ import { keyOf, type RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
 import { giveWay } from "../../scheduler/waits.js";
+import type { PackedPath } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
+import { sieveOf } from "../packs/stored-path.js";
 import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
 import type { Named } from "./selection.js";
@@ -37,13 +39,17 @@ export async function copiesOf(archive: Archive, named: readonly Omit<Named, "re
     isDoubtful = true;
   };
   for (let [pass, searched] = [0, 0]; pass < PASSES_MAX; pass++) {
-    const digests = new Set([...holders.values()].map(({ digest }) => digest));
+    const digests = new Set([...holders.values()].flatMap(({ digest }) => digest ?? []));
     const byPath = Map.groupBy(holders.values(), ({ path }) => path);
     if (digests.size + byPath.size === searched) break;
     searched = digests.size + byPath.size;
-    for await (const seen of revisionsIn(archive, onDamage)) {
-      if (digests.has(seen.digest)) holders.set(keyOf(seen), seen);
-      byPath.get(seen.path)?.push(seen);
+    const sieve = sieveOf(byPath.keys(), digests);
+    for await (const stored of archive.storedPaths(onDamage)) {
+      await giveWay();
+      for (const seen of stored.mayMatch(sieve) ? revisionsIn(stored.decode()) : []) {
+        if (seen.digest && digests.has(seen.digest)) holders.set(keyOf(seen), seen);
+        byPath.get(seen.path)?.push(seen);
+      }
     }
     addEdits(byPath, holders);
   }
@@ -63,11 +69,9 @@ function addEdits(byPath: ReadonlyMap<FilePath, Seen[]>, holders: Map<string, Se
   }
 }
 
-async function* revisionsIn(archive: Archive, onDamage: () => void): AsyncGenerator<Seen> {
-  for await (const record of archive.records(onDamage)) {
-    await giveWay();
+function* revisionsIn({ changes }: PackedPath): Generator<Seen> {
+  for (const { record } of changes) {
     const change = changeIn({ record });
-    if (!change) continue;
     const { path, kind, external } = change;
     for (const revision of external ? [change.revision - 1, change.revision] : [change.revision]) {
       const content = contentAt(change, revision);

@@ -25,6 +25,7 @@ import { isBorrowed, isSamePack, type PackedBody, type PackedChange, type Piece 
 import { changeIn, heldIn, joined, piecesSeenOf, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
+import type { StoredPath } from "../packs/stored-path.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
 
@@ -228,7 +229,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   /** `onDamage` tells the caller that records were passed over. */
-  records(onDamage?: () => void): AsyncGenerator<OperationRecord> {
+  records(): AsyncGenerator<OperationRecord> {
     const { packs } = this;
     const read = async function* (pack: ListedPack, scan: ScanOptions) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
@@ -236,7 +237,12 @@ export class Archive implements Packed, PackedContents {
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
     };
-    return this.throughAll(read, undefined, onDamage);
+    return this.throughAll(read);
+  }
+
+  /** What each pack has of each path, not yet decoded. */
+  storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
+    return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);
   }
 
   newest(): AsyncGenerator<OperationRecord> {

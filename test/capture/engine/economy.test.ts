@@ -76,3 +76,16 @@ test("changes through the service do not make the judge of a capture search the 
   await lookout.capture({ tree: "" });
   assert.equal(opened.length, 1);
 });
+
+test("a short capture does not wait long for a pack that a living replica has left", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core(), await world.core()];
+  await core.history.upgrade();
+  await other.write("own", "1");
+  plant(world.root, { fresh: "1" });
+  await settle(world.root);
+  const { generation } = (await core.history.manifests.current()).manifest;
+  plant(world.root, { [`.safefile/history/packs/${generation}.${other.incarnation.nextOperation()}.heads`]: "" });
+  // The longest wait is twice as long.
+  assert.deepEqual(await capture(core, "", { signal: AbortSignal.timeout(30_000) }), ["new fresh"]);
+});
