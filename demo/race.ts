@@ -83,7 +83,8 @@ async function increment(client: SafefileClient, writer: string, tally: Tally): 
       tally.acknowledge(writer);
       done += 1;
     } catch (error) {
-      if (!isReason(error, "PRECONDITION_FAILED")) throw error;
+      // On a busy machine a change may outlast its short lease, and another writer takes over.
+      if (!isReason(error, "PRECONDITION_FAILED") && !isReason(error, "LOCK_FENCED")) throw error;
       tally.conflicts += 1;
     }
   }
