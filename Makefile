@@ -59,7 +59,7 @@ packages: setup ## build all packages into dist/packages, with checksums and a b
 
 # ONLY=npm, clients or container for a part.
 install-times: build ## install each package with empty caches, one at a time, and print its time and size
-	@$(redis) && SAFEFILE_TEST_INSTALL_TIMES=1 node --test --test-concurrency=1 --test-reporter=tap dist/test/install/$(or $(ONLY),*).test.js | sed -nu 's/^ *# installed: //p; /^ *not ok /p; /# SKIP/p'
+	@$(redis) && SAFEFILE_TEST_INSTALL_TIMES=1 node --test --test-concurrency=1 --test-reporter=tap dist/test/install/$(or $(ONLY),*).root.release.test.js | sed -nu 's/^ *# installed: //p; /^ *not ok /p; /# SKIP/p'
 
 generate: setup ## generate code from proto/
 	@scripts/generate.sh
@@ -241,4 +241,4 @@ soak: build ## an hour of mixed load with a kill every minute; judges every answ
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js
 
 clean: ## remove what was built; packages, ./data and ./.tools stay
-	@rm -rf dist lib clients/cli/lib clients/cli/bundle clients/typescript/dist clients/cli/dist clients/cli/services/dist
+	@rm -rf dist lib share clients/cli/lib clients/cli/share clients/cli/bundle clients/typescript/dist clients/cli/dist clients/cli/services/dist

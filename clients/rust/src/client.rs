@@ -368,7 +368,7 @@ impl Client {
     /// Makes the content of an earlier revision the live file, as a new revision.
     pub async fn rollback(&self, path: &str, revision: i64, change: ChangeOptions) -> Result<v1::MutationResult> {
         let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
-        let request = v1::RollbackFileRequest { volume, path: path.into(), options, revision };
+        let request = v1::RollbackFileRequest { volume, path: path.into(), options, revision, ..Default::default() };
         let stub = |channel, request| async move { recovery(channel).rollback_file(request).await };
         result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }

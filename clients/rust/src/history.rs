@@ -67,7 +67,8 @@ impl Client {
     pub fn watch_restore(&self, restore_id: &str, options: WatchRestoreOptions) -> BoxStream<v1::WatchRestoreResponse> {
         let WatchRestoreOptions { cancel, cursor } = options;
         let restore_id = restore_id.to_string();
-        let request = move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor };
+        let request =
+            move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor, ..Default::default() };
         let followed = Followed {
             request: Box::new(request),
             position_of: |it: &v1::WatchRestoreResponse| Some(&it.cursor),

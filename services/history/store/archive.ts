@@ -24,8 +24,8 @@ import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/fail
 import { isBorrowed, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
 import { changeIn, heldIn, joined, piecesSeenOf, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
-import { isScattered, Layouts } from "./layouts.js";
 import type { StoredPath } from "../packs/stored-path.js";
+import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
 import { RevisionAt } from "./revision-at.js";
 
@@ -228,7 +228,6 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  /** `onDamage` tells the caller that records were passed over. */
   records(): AsyncGenerator<OperationRecord> {
     const { packs } = this;
     const read = async function* (pack: ListedPack, scan: ScanOptions) {
@@ -240,7 +239,7 @@ export class Archive implements Packed, PackedContents {
     return this.throughAll(read);
   }
 
-  /** What each pack has of each path, not yet decoded. */
+  /** What each pack has of each path, not yet decoded. `onDamage` tells the caller that some were passed over. */
   storedPaths(onDamage: () => void): AsyncGenerator<StoredPath> {
     return this.throughAll((pack, scan) => this.packs.storedPaths(pack, scan), undefined, onDamage);
   }
