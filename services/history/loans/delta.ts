@@ -164,12 +164,19 @@ export class Delta {
     let old: Uint8Array = NO_BYTES;
     /** By the distance between window and lender: where an equal range ends that is too short. */
     const refused = new Map<number, number>();
+    /** How many bytes before this step are equal at the same distance. */
+    let equal = 0;
     for (let from = start; from < bytes.length; ) {
       if (old.length === 0 && from + shift < this.lenderBytes) old = await this.bytesAt(from + shift);
       const stepBytes = Math.min(LENT_BYTES_MIN, old.length || LENT_BYTES_MIN, bytes.length - from);
       const proposed: Match[] = [];
-      if (old[0] === bytes[from] && old[stepBytes - 1] === bytes[from + stepBytes - 1])
-        proposed.push({ from, position: from + shift });
+      // Records of a fixed width agree in most bytes. A look at the lender for each would take a hundred times as long.
+      let [head, tail] = [0, 0];
+      while (head < stepBytes && old[head] === bytes[from + head]) head += 1;
+      if (equal < LENT_BYTES_MIN && equal + head >= LENT_BYTES_MIN)
+        proposed.push({ from: from - equal, position: from - equal + shift });
+      while (head + tail < stepBytes && old[stepBytes - 1 - tail] === bytes[from + stepBytes - 1 - tail]) tail += 1;
+      equal = head === stepBytes ? equal + head : tail;
       for (; anchors[next]! < from + stepBytes; next++) {
         const key = keyAt(bytes, anchors[next]!);
         const position = this.near.positionOf(key) ?? this.far?.positionOf(key);
@@ -210,13 +217,16 @@ export class Delta {
   private async equalBytesBefore(bytes: Uint8Array, position: number): Promise<number> {
     const lengthMax = Math.min(bytes.length, position);
     let length = 0;
-    for (let stepBytes = LENT_BYTES_MIN; stepBytes > 0 && length < lengthMax; ) {
+    for (let stepBytes = LENT_BYTES_MIN; length < lengthMax; ) {
       const back = Math.min(lengthMax, length + stepBytes);
-      const some = bytes.subarray(bytes.length - back, bytes.length - length);
-      const equal = await this.equalBytes(some, position - back);
-      if (equal === some.length) [length, stepBytes] = [back, 2 * stepBytes];
-      // The last difference lies in these bytes, and no earlier than the first.
-      else stepBytes = (some.length - equal) >> 1;
+      const old = await this.bytesAt(position - back);
+      const missingBytes = back - length - old.length;
+      if (missingBytes <= 0) {
+        while (length < back && old[back - length - 1] === bytes[bytes.length - length - 1]) length += 1;
+        if (length < back) break;
+      }
+      // If a piece of the lender ends within the step, the bytes behind that end come first.
+      stepBytes = missingBytes > 0 ? missingBytes : 2 * stepBytes;
     }
     return length;
   }

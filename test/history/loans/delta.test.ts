@@ -9,6 +9,9 @@ import { spliced } from "./edits.js";
 const MIB = 1024 * 1024;
 const OLD = noise("old", 6 * MIB);
 
+/** How often a lender was asked for bytes. */
+let looks = 0;
+
 /** Checks that the loan makes `bytes`, and returns what it has cost. */
 async function costOf(old: Buffer, bytes: Buffer, partBytes = 512 * 1024, pieceBytes = 500_000) {
   const lender: Lender = {
@@ -16,6 +19,7 @@ async function costOf(old: Buffer, bytes: Buffer, partBytes = 512 * 1024, pieceB
     content: { sha256: new Uint8Array(), sizeBytes: old.length },
     bytesAt: async (position) => {
       assert(position >= 0 && position < old.length);
+      looks += 1;
       const piece = Math.floor(position / pieceBytes);
       return old.subarray(position, (piece + 1) * pieceBytes);
     },
@@ -94,3 +98,11 @@ test("another content, and a lender that cannot be read, get no loan", async () 
   const lender = { id: {} as RevisionId, content, bytesAt: () => Promise.reject(new Error("damaged")) };
   await assert.rejects(new Delta(lender, MIB, () => undefined).add(OLD), NoLoanError);
 });
+
+for (const widthBytes of [8, 200])
+  test(`records of ${widthBytes} bytes that all differ in one field cost few looks at the lender`, async () => {
+    const recordsOf = (field: string) => Buffer.alloc(4 * MIB, `${field};`.padStart(widthBytes, "x"));
+    const before = looks;
+    await assert.rejects(costOf(recordsOf("17"), recordsOf("18")), NoLoanError);
+    assert(looks - before < 200, `${looks - before} looks`);
+  });
