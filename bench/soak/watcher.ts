@@ -1,9 +1,10 @@
-import { type Revision, SafefileClient } from "@safefile/client";
+import { isReason, type Revision, SafefileClient } from "@safefile/client";
 import { describe, toldBy } from "./told.js";
 import { Violation } from "./violation.js";
 
 /** The watch must outlive every replica but one, so the client retries as often as necessary. */
 const RETRY = { attemptsMax: 1_000, timeMsMax: 60_000, backoffMsMax: 500 };
+const PAGE = 20;
 
 /**
  * Watches the whole volume during the run. The watch must report every revision of each path in order, at least once.
@@ -66,6 +67,7 @@ export class Watcher {
         // After a gap, any revision may come next.
         this.gaps += 1;
         this.newest.clear();
+        for (const path of this.revisions.keys()) await this.fill(path);
       }
       if (event.case !== "change" || !event.value.revision) continue;
       const told = toldBy(event.value.revision);
@@ -75,8 +77,24 @@ export class Watcher {
       if (told.revision <= before) this.repeats += 1;
       this.changes += 1;
       this.newest.set(told.path, Math.max(before, told.revision));
+      if (this.keepsRevisions && this.gaps > 0 && !this.revisions.has(told.path)) await this.fill(told.path);
       this.keep(event.value.revision);
     }
     throw new Error("the watch ended");
+  }
+
+  /** Lists what a gap may have hidden, before retention removes it. A kill during a capture is enough for a gap. */
+  private async fill(path: string): Promise<void> {
+    const known = this.revisions.get(path);
+    let last = 0;
+    while (known?.has(last + 1)) last += 1;
+    try {
+      for await (const revision of this.client.revisions(path, { pageSize: PAGE })) {
+        if (revision.revision <= last) break;
+        this.keep(revision);
+      }
+    } catch (error) {
+      if (!isReason(error, "PATH_NOT_FOUND")) throw error;
+    }
   }
 }

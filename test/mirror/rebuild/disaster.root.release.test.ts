@@ -19,11 +19,14 @@ import { RebuildReport } from "../../../services/mirror/rebuild/report.js";
 import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
-import { type Replica, startReplica } from "../../support/replica.js";
+import { type Replica, runReplicasAsRoot, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { startProxy } from "../proxy.js";
 import { startS3, whyNoS3 } from "../s3.js";
 import { Caller } from "./caller.js";
+
+// The rebuild runs in this process, so root owns each new volume and mirror.
+runReplicasAsRoot();
 
 const DISASTERS = Number(process.env.SAFEFILE_TEST_DISASTERS ?? 1);
 const AFTER_MS_MAX = Number(process.env.SAFEFILE_TEST_DISASTER_MS ?? 1_500);
