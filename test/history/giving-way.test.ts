@@ -137,7 +137,7 @@ test("a rewrite lets the instant of another replica end before its swap", async 
   assert.deepEqual([pruned, packing.mock.callCount(), await prunedOf(core)], [0, 1, PATHS.length]);
 });
 
-test("retention visits many small trees in one swap, and judges a path of two of them once", async (t) => {
+test("H14: retention visits many small trees in one swap, and judges a path of two of them once", async (t) => {
   const core = await (await World.start(t)).core(FAST);
   await core.history.upgrade();
   const paths = upTo(20).map((number) => `${number}`);

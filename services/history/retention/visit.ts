@@ -46,7 +46,7 @@ export class Visit {
     // Those of the plan, whose policies, pins and holds judge the paths.
     const { dueTrees = [] } = this.manifest;
     const tops = dueTrees.filter(({ path }) => !dueTrees.some((other) => isBelow(path, other.path)));
-    const done: typeof tops = [];
+    let done: typeof tops = [];
     let judged = 0;
     for (const top of tops) {
       for await (const head of tables.within(this.manifest, top.path, "", { throttle })) {
@@ -58,7 +58,8 @@ export class Visit {
       if (judged < JUDGED_MIN && top !== tops.at(-1)) continue;
       const isLeft = (each: typeof top): boolean => !done.some((one) => isDeepStrictEqual(one, each));
       await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isLeft) }));
-      judged = 0;
+      // A tree that is marked again may get the number that it had.
+      [done, judged] = [[], 0];
     }
     const { manifest } = this;
     const visited = (manifest.heads ?? []).filter(({ dueMs }) => dueMs <= nowMs);
