@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { isRewriteDraft } from "../../services/history/compaction/rewrite-draft.js";
 import { withDue } from "../../services/history/manifest/due.js";
+import { JUDGED_MIN } from "../../services/history/retention/visit.js";
 import { NewPack } from "../../services/history/writers/new-pack.js";
 import type { FilePath } from "../../services/model/path.js";
+import { currentTask } from "../../services/scheduler/task.js";
 import { type Core, World } from "../support/core.js";
 import { beside, FAST, numbersOf, purge } from "./forget/scene.js";
 import { keptOf, pack, policy, textOf, upTo } from "./kept.js";
@@ -118,7 +120,8 @@ test("a purge does not look for a forgotten path in packs that never had it", as
   assert.deepEqual([names.length > 0, names.filter((name) => others.includes(name))], [true, []]);
 });
 
-test("a rewrite lets the instant of another replica end before its swap", async (t) => {
+/** The periodic run at `core` has a draft, and waits for an instant that another replica packs after `resolve`. */
+async function beforeInstant(t: TestContext, signal?: AbortSignal) {
   const { world, core } = await start(t);
   const other = await world.core(FAST);
   await other.write("other", "1");
@@ -129,12 +132,34 @@ test("a rewrite lets the instant of another replica end before its swap", async 
   await until(() => other.scheduler.list().some(({ name, awaited }) => name === "instant" && !awaited));
   await until(async () => (await core.history.manifests.current()).manifest.instant?.struck !== undefined);
   let isOver = false;
-  const tending = core.history.tend().finally(() => (isOver = true));
+  const tending = core.history.tend(signal).finally(() => (isOver = true));
   await until(() => isOver || core.scheduler.list().some(({ awaited }) => awaited?.what.startsWith("the instant")));
+  return { core, tending, making, packing, resolve };
+}
+
+test("a rewrite lets the instant of another replica end before its swap", async (t) => {
+  const { core, tending, making, packing, resolve } = await beforeInstant(t);
   const pruned = await prunedOf(core);
   resolve();
   await Promise.all([making, tending]);
   assert.deepEqual([pruned, packing.mock.callCount(), await prunedOf(core)], [0, 1, PATHS.length]);
+});
+
+test("a rewrite that is cancelled stops waiting for an instant, and leaves no draft", async (t) => {
+  const stop = new AbortController();
+  const { core, tending, making, resolve } = await beforeInstant(t, stop.signal);
+  const { manifests } = core.history;
+  const current = manifests.current.bind(manifests);
+  let looks = 0;
+  t.mock.method(manifests, "current", () => {
+    if (currentTask()?.awaited?.what.startsWith("the instant")) looks += 1;
+    return current();
+  });
+  stop.abort(new Error("stopped"));
+  await assert.rejects(tending, /stopped/);
+  resolve();
+  await making;
+  assert.deepEqual([looks, (await packsOn(core)).filter(isRewriteDraft)], [0, []]);
 });
 
 test("H14: retention visits many small trees in one swap, and judges a path of two of them once", async (t) => {
@@ -157,4 +182,24 @@ test("H14: retention visits many small trees in one swap, and judges a path of t
   assert.deepEqual([first.expired, manifests.known.manifest.dueTrees], [40, []]);
   await manifests.update((now) => withDue(withDue(now, [""]), ["1"]));
   assert.deepEqual([(await visit()).expired, manifests.known.manifest.dueTrees], [80, []]);
+});
+
+test("H14: a visit leaves the mark of a tree that was marked again after its swap, with the same number", async (t) => {
+  const { core } = await start(t);
+  const { manifests } = core.history;
+  const { tables } = core.archive;
+  const again = { path: "a", mark: 2 };
+  await manifests.update((now) => ({ ...now, dueTrees: [again, { path: "b", mark: 1 }] }));
+  const within = tables.within.bind(tables);
+  t.mock.method(tables, "within", async function* (...values: Parameters<typeof within>) {
+    const isFirst = values[1] === "a";
+    if (!isFirst) await manifests.update((now) => withDue(now, ["a"]));
+    // So many paths get a swap of their own.
+    for await (const head of within(...values)) yield* Array.from({ length: isFirst ? JUDGED_MIN : 1 }, () => head);
+  });
+  const schedule = async ({ dueMs }: { dueMs: number }) => ({ expired: [], dueMs });
+  await core.history.maintain("prune", undefined, async (run) =>
+    run.findExpired(Object.assign(await run.plan(""), { schedule })),
+  );
+  assert.deepEqual(manifests.known.manifest.dueTrees, [again]);
 });

@@ -10,7 +10,7 @@ import { renameOnce } from "../../volume/repeats.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { loansFrom } from "../loans/borrowers.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
-import type { Current } from "../manifest/manifests.js";
+import type { Current, Manifests } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Expired } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
@@ -44,12 +44,17 @@ export interface Origin {
 }
 
 /** Renames a finished draft durably, so that it can follow `generation`, or else removes it. Throws OvertakenError. */
-export async function bringForward(dependencies: HistoryDependencies, draft: ListedPack, origin: Origin) {
+export async function bringForward(
+  dependencies: HistoryDependencies,
+  draft: ListedPack,
+  origin: Origin,
+  signal: AbortSignal | undefined,
+) {
   const { volume, archive } = dependencies;
   const placeOf = ({ name }: ListedPack) => volume.control(`${PACKS_DIRECTORY}/${name}`);
   let pack = draft;
   try {
-    if (currentTask()?.pausable) await yieldToInstant(dependencies);
+    if (currentTask()?.pausable) await yieldToInstant(dependencies.archive.manifests, signal);
     // After a power cut, a pack that is ahead of the manifest would prove a loss.
     const { manifest } = await archive.manifests.durable();
     const { generation } = manifest;
@@ -67,11 +72,11 @@ export async function bringForward(dependencies: HistoryDependencies, draft: Lis
 }
 
 /** The draft outlasts the packing of an instant, whereas its swap would make that begin again. */
-async function yieldToInstant({ archive: { manifests } }: HistoryDependencies): Promise<void> {
+async function yieldToInstant(manifests: Manifests, signal: AbortSignal | undefined): Promise<void> {
   const { instant } = (await manifests.current()).manifest;
   if (!instant?.struck) return;
   const makerIn = ({ manifest }: Current) => (manifest.instant?.id === instant.id ? instant.incarnation : undefined);
-  await waitForReplica("instant", { msMax: INSTANT_WAIT_MS }, () => manifests.current(), makerIn);
+  await waitForReplica("instant", { msMax: INSTANT_WAIT_MS, signal }, () => manifests.current(), makerIn);
 }
 
 async function stillFits({ archive }: HistoryDependencies, origin: Origin, now: Manifest): Promise<boolean> {

@@ -102,7 +102,7 @@ async function replace(
   await using draft = await NewPack.begin(dependencies, manifest, 9, throttle, nowMs, operation, name);
   const { found, isNewlyLost } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
   const origin = { manifest, sources: names, going };
-  const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin);
+  const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin, throttle.signal);
   await publish(dependencies, [written], (before) => {
     const now = successorOf(before, generation);
     assertStillExpired(now, isErasure ? now.policies : plan?.manifest.policies, expired);

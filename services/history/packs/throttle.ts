@@ -14,7 +14,7 @@ export class Throttle {
 
   constructor(
     private readonly bytesPerSecond: number,
-    private readonly signal?: AbortSignal,
+    readonly signal?: AbortSignal,
   ) {}
 
   /** Waits as long as `sizeBytes` take at that rate. Throws the reason of the signal once it is aborted. */

@@ -13,7 +13,7 @@ import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 /** So many new entries are in memory at most. Then they become a table. */
 const ENTRIES_MAX = 20_000;
 /** After so many paths of marked trees, the progress is worth a swap. */
-const JUDGED_MIN = 5_000;
+export const JUDGED_MIN = 5_000;
 
 export const isVisitDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
   dueTrees.length > 0 || heads.some(({ dueMs }) => dueMs <= nowMs);
