@@ -124,8 +124,12 @@ test("the status of a mirror names what a schedule leaves out of the history", a
   await eventually(async () =>
     assert.match(await run(0, "mirror", "status"), /^live files .*, except what a schedule excludes: .*tmp/m),
   );
+  assert.match(await run(0, "mirror", "wait"), /^live files: .*a schedule excludes/m);
   writeFileSync(`${volume}/share/new`, "not captured");
   await eventually(async () =>
     assert.match(await run(0, "mirror", "status"), /share\/new.* also lacks what a schedule excludes: .*tmp/),
   );
+  // The comparison ends at the thousandth file, before it has learnt the globs.
+  for (let at = 0; at < 1_000; at++) writeFileSync(`${volume}/share/${at}`, "");
+  assert.match(await run(0, "mirror", "status"), /^live files .*any files that a schedule excludes/m);
 });

@@ -48,14 +48,17 @@ export async function uncapturedIn({ client, signal }: CommandContext): Promise<
 export function uncapturedText(found: Uncaptured, output: CommandContext["output"]): string {
   const { files, example = "", isCounted, problem, storedExclude = [] } = found;
   const status = output.proposal`status`;
-  const excluded = `what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`;
+  // Only the end of a comparison names the globs.
+  const excluded = isCounted
+    ? `what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`
+    : "any files that a schedule excludes";
   if (files > 0) {
-    const rest = storedExclude.length > 0 ? `. The mirror also lacks ${excluded}` : "";
+    const rest = storedExclude.length > 0 || !isCounted ? `. The mirror also lacks ${excluded}` : "";
     const some = `${isCounted ? "" : "at least "}${files} ${files === 1 ? "is" : "are"}`;
     return `${some} not in the mirror as on the volume, such as ${shownName(example)}, since no capture has stored that. ${status} lists them${rest}`;
   }
   if (storedExclude.length > 0) return `all are in the history, except ${excluded}`;
   if (isCounted) return "all are in the history";
   const why = problem ? `not compared (${problem})` : `not all compared within ${LOOK_MS_MAX / 1_000} s`;
-  return `${why}. The mirror lacks what no capture has stored, which ${status} lists`;
+  return `${why}. The mirror lacks what no capture has stored, which ${status} lists, and ${excluded}`;
 }
