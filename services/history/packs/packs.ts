@@ -27,6 +27,7 @@ import {
   signatureOf,
 } from "./entries.js";
 import type { PackKey } from "./keys.js";
+import { mayHavePath, notePaths } from "./known-paths.js";
 import {
   type CoveredRange,
   PackDamagedError,
@@ -158,12 +159,12 @@ export class Packs implements PackDependencies {
   }
 
   async ranges(ref: PackRef, path: FilePath): Promise<readonly CoveredRange[]> {
-    const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
+    const entry = await this.entryOf(ref, path);
     return entry ? decodePath(entry.value).ranges : [];
   }
 
   async periods(ref: PackRef, path: FilePath): Promise<Period[]> {
-    const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
+    const entry = await this.entryOf(ref, path);
     return entry ? decodePeriods(entry.value) : [];
   }
 
@@ -311,6 +312,19 @@ export class Packs implements PackDependencies {
     const bytes = block && (await this.cached(file, block)).subarray(offset, offset + length);
     if (bytes?.length !== length) throw new PackDamagedError(pack.name, 0, "a piece lies outside its block");
     return bytes;
+  }
+
+  /** The entry of the path itself. */
+  private async entryOf(ref: PackRef, path: FilePath): Promise<TableEntry | undefined> {
+    const [file, keys] = [await this.file(ref), keysOf(path, 0, 0)];
+    for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys)) {
+      if (!mayHavePath(block, keys.firstKey)) continue;
+      const raw = await this.cached(file, block);
+      const [entry] = entriesIn(raw, keys.firstKey);
+      if (entry?.key === keys.firstKey) return entry;
+      notePaths(block, raw);
+    }
+    return undefined;
   }
 
   private async entries(ref: PackRef, kind: BlockKind, keys: KeyRange): Promise<TableEntry[]> {

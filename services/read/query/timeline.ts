@@ -114,6 +114,7 @@ export class Timeline {
       for await (const revision of this.revisions.back(path, await this.revisions.head(path), changesNothing)) {
         if (revision.revision <= made) break;
         if (revision.kind !== "LOST" && isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
+        if (revision.revision === made + 1) break;
       }
     }
     return timeMs;
