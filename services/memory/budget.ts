@@ -7,6 +7,11 @@ const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
 /** In a budget that hardly holds the process, work and caches still get this part. */
 const ROOM_MIN = 1 / 4;
 const FOR_CALLS = 7 / 8;
+/**
+ * A smaller cache is not counted. Many live only as long as one read, and the governor's looks keep a counted one from
+ * being collected: V8 holds on to the target of a WeakRef that was asked for while it marks.
+ */
+export const COUNTED_BYTES_MIN = 256 * 1024;
 
 /** Memory that some work holds, until it is disposed of. */
 export interface Drawn extends Disposable {
@@ -31,8 +36,9 @@ export class Budget {
    */
   readonly headroom = { bytesMax: 0, usedBytes: 0 };
   private workBytes = 0;
-  /** Weak, because many caches live only as long as one task. */
+  /** Weak, for a budget that no governor looks at. */
   private readonly caches = new Set<WeakRef<Shrinking>>();
+  private readonly counted = new WeakMap<Shrinking, WeakRef<Shrinking>>();
   private readonly collected = new FinalizationRegistry<WeakRef<Shrinking>>((cache) => this.caches.delete(cache));
 
   constructor(public bytesMax: number) {}
@@ -73,10 +79,16 @@ export class Budget {
     return { resize, [Symbol.dispose]: () => resize(0) };
   }
 
+  /** For a cache that has grown. It counts until a look finds it small again. */
   addCache(cache: Shrinking): void {
-    const weak = new WeakRef(cache);
+    if (cache.sizeBytes < COUNTED_BYTES_MIN) return;
+    let weak = this.counted.get(cache);
+    if (!weak) {
+      weak = new WeakRef(cache);
+      this.counted.set(cache, weak);
+      this.collected.register(cache, weak);
+    }
     this.caches.add(weak);
-    this.collected.register(cache, weak);
   }
 
   /** Shrinks the caches to `part` of their size, and to half of what is free: what they drop is garbage for a while. */
@@ -85,7 +97,10 @@ export class Budget {
     const sizeBytes = caches.reduce((sum, cache) => sum + cache.sizeBytes, 0);
     // Without any cache, background work would read each block again for each record.
     const allowedBytes = Math.max(this.freeBytes / 2, this.roomBytes / 16);
-    for (const cache of caches) cache.shrink(Math.min(part, allowedBytes / (sizeBytes || 1)));
+    for (const cache of caches) {
+      cache.shrink(Math.min(part, allowedBytes / (sizeBytes || 1)));
+      if (cache.sizeBytes < COUNTED_BYTES_MIN) this.caches.delete(this.counted.get(cache)!);
+    }
   }
 }
 

@@ -22,8 +22,6 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
   private readonly loading = new Map<Key, Promise<Value>>();
   private readonly kind: CacheKind;
   private readonly budget: Budget;
-  /** Many caches stay empty, and those cost the budget nothing. */
-  private isCounted = false;
 
   constructor(name: keyof typeof CACHES, { limit, unitsOf = () => 1, budget = memory }: CacheOptions<Value> = {}) {
     this.kind = CACHES[name];
@@ -46,9 +44,8 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
   }
 
   set(key: Key, value: Value): void {
-    if (!this.isCounted) this.budget.addCache(this);
-    this.isCounted = true;
     this.entries.set(key, { value, usedMs: this.budget.nowMs });
+    this.budget.addCache(this);
   }
 
   /** The kept value, or else what `read` gives. Callers that ask at once share one read. */

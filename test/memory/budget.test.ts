@@ -44,6 +44,23 @@ test("I14: a cache does not grow with the age of the process: entries that nobod
   assert.deepEqual([cache.sizeBytes, cache.peek("3"), lasting.peek("0")], [MIB, 3, 0]);
 });
 
+test("I14: the governor lets go of small and of emptied caches, which would pile up with each read and each pack", (t) => {
+  const budget = new Budget(512 * MIB);
+  const [large, small] = [filled(budget, 2), new Cache<string, number>("records", { budget, limit: MIB })];
+  small.set("a", 1);
+  const shrink = t.mock.method(Cache.prototype, "shrink");
+  const lookedAt = (): unknown[] => {
+    shrink.mock.resetCalls();
+    budget.fitCaches();
+    return shrink.mock.calls.map((call) => call.this);
+  };
+  assert.deepEqual(lookedAt(), [large]);
+  large.clear();
+  assert.deepEqual([lookedAt(), lookedAt()], [[large], []]);
+  large.set("again", 1);
+  assert.deepEqual(lookedAt(), [large]);
+});
+
 test("a cache with a limit of 0 keeps nothing, and callers that ask at once share one read", async (t) => {
   const cache = new Cache<string, Buffer>("records", { limit: 0, unitsOf: ({ length }) => length });
   const read = t.mock.fn(async () => Buffer.from("bytes"));

@@ -37,7 +37,7 @@ export class Redundancy {
     // What it has of forgotten paths is in no other file, and is not lost.
     if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
     // It reads past damage, and raises no alarm: a power cut may have torn a pack that never counted.
-    const packs = archive.packs.fresh(() => undefined);
+    using packs = archive.packs.fresh(() => undefined);
     try {
       for await (const { changes } of packs.paths(await refOf(volume, name)))
         for (const each of changes) if (!(await this.isHeld(each.record, changeIn(each)))) return false;

@@ -14,6 +14,7 @@ import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
+import { mayHavePath, notePaths } from "./block-paths.js";
 import { joined, sha256Of } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import {
@@ -27,7 +28,6 @@ import {
   signatureOf,
 } from "./entries.js";
 import type { PackKey } from "./keys.js";
-import { mayHavePath, notePaths } from "./known-paths.js";
 import {
   type CoveredRange,
   PackDamagedError,
@@ -94,6 +94,11 @@ export class Packs implements PackDependencies {
   /** A reader with empty caches, which finds what is on the volume now. */
   fresh(onDamage?: (error: PackDamagedError) => void): Packs {
     return new Packs(this.volume, this, onDamage);
+  }
+
+  /** For a fresh reader. Its caches would count in the budget, and crowd out others, until they have been idle. */
+  [Symbol.dispose](): void {
+    for (const cache of [this.files, this.contents, this.tables]) cache.clear();
   }
 
   /** Drops the blocks of contents. Those of replaced packs may have purged bytes. */

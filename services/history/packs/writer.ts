@@ -178,7 +178,8 @@ export class PackWriter implements AsyncDisposable {
     await this.blocks.addTable(BlockKind.loans, this.loans.table.blocks(this.throttle));
     const ref = { name: this.options.name, ...(await this.blocks.end()) };
     await this.close();
-    await readBack(await this.packs.fresh().file(ref), () => this.written(), this.throttle);
+    using reader = this.packs.fresh();
+    await readBack(await reader.file(ref), () => this.written(), this.throttle);
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     this.state = "finished";
     return { ref };

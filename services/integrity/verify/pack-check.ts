@@ -145,7 +145,7 @@ async function inspect(
   paths: readonly FilePath[] | undefined,
   damage: Damage,
 ): Promise<void> {
-  const packs = scope.history.packs.fresh();
+  using packs = scope.history.packs.fresh();
   const file = await packs.file(pack);
   const checked = new Set<number>();
   const isSound = async (number: number): Promise<boolean> => {
