@@ -44,7 +44,7 @@ const MEMORY = `## Memory
 
 \`memoryBytesMax\` bounds the resident size: 512 MiB by default, and at most nine tenths of a cgroup's limit. A tenth of it is left for garbage. The process takes its own part, and the rest
 is *room*: 261 MiB by default, and at least a quarter of the budget. Calls may draw seven eighths of the room, as a [scarce place](#shares-of-scarce-places). Background work draws without asking.
-Caches get half of what both leave, and at least a sixteenth of the room.
+Caches get half of what both leave, and at least a sixteenth of the room. A cache below 256 KiB is not counted: many live only as long as one read.
 
 While the setting is unset, a call on a very large tree takes what exceeds half of the memory for calls from the *headroom*. That lies between the budget and the least of the cgroup's limit,
 half of the host's memory and V8's limit for the heap.
