@@ -28,6 +28,7 @@ export class Comparison {
     private readonly intents: Intents,
     private readonly directories: FoundDirectories,
     private readonly hardLinks: HardLinks,
+    private readonly stop: AbortSignal,
   ) {}
 
   async stepsOf(batch: readonly Selected[]): Promise<Step[]> {
@@ -60,6 +61,8 @@ export class Comparison {
       if (source?.hardLinkId && !selected.isAsThen) this.noteName(source.hardLinkId, source, live, step);
       return step;
     } catch (error) {
+      // A drain is no failure of this path: the next runner makes the plan again.
+      this.stop.throwIfAborted();
       return failed(idle, error);
     }
   }
@@ -169,7 +172,7 @@ export class Comparison {
   private async digestOf({ path, sha256, sizeBytes }: SourceRevision | FileInfo): Promise<Uint8Array> {
     if (sha256) return sha256;
     await using handle = (await this.dependencies.files.open(path as FilePath)).handle;
-    return await digestOf(handle, sizeBytes);
+    return await digestOf(handle, sizeBytes, this.stop);
   }
 
   /** Asked after the look at the live file, so that each change meets either this or the precondition of the step. */

@@ -134,9 +134,10 @@ export class Planner {
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
   private compare(selected: AsyncIterable<readonly Selected[]>): Promise<Compared[]> {
-    const comparison = new Comparison(this.dependencies, this.job, this.intents, this.directories, this.hardLinks);
+    const { dependencies, job, intents, directories, hardLinks, stop } = this;
+    const comparison = new Comparison(dependencies, job, intents, directories, hardLinks, stop);
     const compared = mapBatches(selected, async (batch) => {
-      this.stop.throwIfAborted();
+      stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);
       for (const { target, source } of batch)
         if (source?.type === "directory" && source.mtimeNs !== undefined) this.times.set(target, source.mtimeNs);

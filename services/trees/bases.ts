@@ -84,6 +84,7 @@ export class Bases {
     private readonly dependencies: TreeDependencies,
     /** Without a claim paths may be hot, so the head tables do not have their heads. */
     private readonly isClaimed: boolean,
+    private readonly signal: AbortSignal,
   ) {}
 
   /** Reads the heads of many paths, and looks at the paths in one trip where the volume can. `of` and `dryRun` use that. */
@@ -174,7 +175,7 @@ export class Bases {
       const large = async () => {
         await using handle = await volume.openRead(live);
         const { sizeBytes } = await handle.stat();
-        return { sha256: await digestOf(handle, sizeBytes), sizeBytes, body: NO_BODY };
+        return { sha256: await digestOf(handle, sizeBytes, this.signal), sizeBytes, body: NO_BODY };
       };
       const isExact = this.dependencies.archive.allows("exactTrees");
       return await readAnyway(volume, live, base.stat, { inlineBytesMax: SMALL_BYTES_MAX, isExact, large });

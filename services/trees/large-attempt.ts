@@ -95,12 +95,12 @@ export class LargeAttempt {
       changes: [],
     };
     await using drafts = new Drafts(dependencies, header, this.trees, new Throttle(0, signal));
-    const bases = new Bases(dependencies, true);
+    const bases = new Bases(dependencies, true, signal);
     const places = new Places(volume, intents, workplace);
     const survey = new Survey(volume, intents, bases, places);
     const sources = new Sources(dependencies, change);
     const staging = new Staging(dependencies, operation, sources, places, BigInt(header.timeMs) * 1_000_000n);
-    const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`);
+    const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`, signal);
     await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
     const execution = new Execution(intents, workplace, dependencies, { bases, places, survey, staging, packing });
     await execution.run(async (doneCount) => {

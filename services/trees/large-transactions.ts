@@ -188,7 +188,7 @@ export class LargeTransactions {
   /** For `validate_only`: checks the paths as they are now. Nothing is locked, so they may change meanwhile. */
   private async tryOut(operation: Operation, change: LargeChange, intents: Intents): Promise<Receipt> {
     const { dependencies } = this;
-    const bases = new Bases(dependencies, false);
+    const bases = new Bases(dependencies, false, operation.signal);
     const places = new Places(dependencies.volume, intents, undefined);
     const survey = new Survey(dependencies.volume, intents, bases, places);
     const staging = new Staging(dependencies, operation, new Sources(dependencies, change), places, 0n);

@@ -57,6 +57,7 @@ export class Packing {
     private readonly drafts: Drafts,
     /** A name for a copy of a file that keeps changing. */
     private readonly scratch: string,
+    private readonly signal: AbortSignal,
   ) {
     this.headLoans = new HeadLoans(dependencies.archive, this.uncertain);
   }
@@ -172,7 +173,7 @@ export class Packing {
     await using live = await volume.locate(path);
     await copy.copyFrom(live);
     const { sizeBytes } = await copy.stat();
-    const still = { ...content, sizeBytes, sha256: await digestOf(copy, sizeBytes) };
+    const still = { ...content, sizeBytes, sha256: await digestOf(copy, sizeBytes, this.signal) };
     const added = await pack.addContent(still, () => readHandle(copy, 0, sizeBytes));
     if (added instanceof Error) throw added;
     return { content: still, body: added };

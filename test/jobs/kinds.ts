@@ -94,7 +94,7 @@ const CAPTURES: Kind = {
   list: (client) => client.captures.list(),
 };
 
-const TREE_JOBS: Kind = {
+export const TREE_JOBS: Kind = {
   noun: "tree job",
   reason: "TREE_JOB",
   async stuck(client, volume) {

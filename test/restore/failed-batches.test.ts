@@ -30,7 +30,14 @@ async function lostFiles(t: TestContext) {
     const selected = await collected(selectionOf(core, job.request).run());
     const dependencies = core as unknown as RestoreDependencies;
     const intents = { of: async () => ({ isLink: false }) } as unknown as Intents;
-    const comparison = new Comparison(dependencies, job, intents, new FoundDirectories(core), new HardLinks());
+    const comparison = new Comparison(
+      dependencies,
+      job,
+      intents,
+      new FoundDirectories(core),
+      new HardLinks(),
+      new AbortController().signal,
+    );
     const steps = await comparison.stepsOf(selected);
     return steps.map(({ path, action, error }) => `${path} ${error?.reason ?? action}`).sort();
   };

@@ -298,8 +298,11 @@ export async function* readHandle(handle: Handle, from: number, to: number): Asy
 }
 
 /** SHA-256 of the first `sizeBytes` bytes of an open file. */
-export async function digestOf(handle: Handle, sizeBytes: number): Promise<Buffer> {
+export async function digestOf(handle: Handle, sizeBytes: number, signal?: AbortSignal): Promise<Buffer> {
   const digest = createHash("sha256");
-  for await (const chunk of readHandle(handle, 0, sizeBytes)) digest.update(chunk);
+  for await (const chunk of readHandle(handle, 0, sizeBytes)) {
+    signal?.throwIfAborted();
+    digest.update(chunk);
+  }
   return digest.digest();
 }
