@@ -7,7 +7,8 @@ import type { Cost } from "./rows.js";
 
 /** A replica rests when it takes no more than a tenth of a core for so long. */
 const REST_MS = 150;
-const REST_WAIT_MS_MAX = 10_000;
+/** A merge of the packs of 80,000 files takes minutes. */
+const REST_WAIT_MS_MAX = 300_000;
 
 /** A volume with its replica, as a user of the command meets it. */
 export class Served {

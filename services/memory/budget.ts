@@ -11,7 +11,7 @@ const FOR_CALLS = 7 / 8;
  * A smaller cache is not counted. Many live only as long as one read, and the governor's looks keep a counted one from
  * being collected: V8 holds on to the target of a WeakRef that was asked for while it marks.
  */
-export const COUNTED_BYTES_MIN = 256 * 1024;
+const COUNTED_BYTES_MIN = 256 * 1024;
 
 /** Memory that some work holds, until it is disposed of. */
 export interface Drawn extends Disposable {
