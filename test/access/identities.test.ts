@@ -56,24 +56,7 @@ const problemOf = async (call: () => unknown): Promise<string> => {
   return assert.fail("it names a caller");
 };
 
-test("a token names a caller with its groups and those of the list", async () => {
-  const identities = await opened(FILE);
-  assert.deepEqual(await identities.callerOf("new"), { identity: "token:backup", groups: ["night", "ops"] });
-  assert.equal(await problemOf(() => identities.callerOf("old")), "expired");
-  assert.equal(await problemOf(() => identities.callerOf("other")), "unknown");
-  assert.equal(await problemOf(() => identities.callerOf(sha256("new"))), "unknown");
-  const named = { identity: "dns:web.example", groups: [] };
-  assert.deepEqual(identities.withGroups(named), { identity: "dns:web.example", groups: ["ops"] });
-});
-
-test("a JSON Web Token names a subject of its issuer", async () => {
-  const identities = await opened(FILE);
-  const token = await sign(GOOD);
-  const caller = { identity: "jwt:corp/42", groups: ["corp/web", "ops"] };
-  assert.deepEqual(await identities.callerOf(token), caller);
-  assert.deepEqual(identities.callerOf(token), caller, "the second time, it is remembered");
-});
-
+// Before the first test: while this module waits, the tests so far could end, and `after` would remove the directory.
 const past = Math.floor(Date.now() / 1000) - 60;
 const secret = Buffer.from(JSON.stringify(own.jwk));
 const REFUSED: Readonly<Record<string, readonly [problem: string, token: string]>> = {
@@ -96,6 +79,25 @@ const REFUSED: Readonly<Record<string, readonly [problem: string, token: string]
     `${[{ alg: "none" }, GOOD].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".")}.`,
   ],
 };
+
+test("a token names a caller with its groups and those of the list", async () => {
+  const identities = await opened(FILE);
+  assert.deepEqual(await identities.callerOf("new"), { identity: "token:backup", groups: ["night", "ops"] });
+  assert.equal(await problemOf(() => identities.callerOf("old")), "expired");
+  assert.equal(await problemOf(() => identities.callerOf("other")), "unknown");
+  assert.equal(await problemOf(() => identities.callerOf(sha256("new"))), "unknown");
+  const named = { identity: "dns:web.example", groups: [] };
+  assert.deepEqual(identities.withGroups(named), { identity: "dns:web.example", groups: ["ops"] });
+});
+
+test("a JSON Web Token names a subject of its issuer", async () => {
+  const identities = await opened(FILE);
+  const token = await sign(GOOD);
+  const caller = { identity: "jwt:corp/42", groups: ["corp/web", "ops"] };
+  assert.deepEqual(await identities.callerOf(token), caller);
+  assert.deepEqual(identities.callerOf(token), caller, "the second time, it is remembered");
+});
+
 for (const [what, [problem, token]] of Object.entries(REFUSED))
   test(`a JSON Web Token that ${what} is refused`, async () => {
     const identities = await opened(FILE);
