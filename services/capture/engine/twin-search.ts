@@ -4,7 +4,7 @@ import { Throttle } from "../../history/packs/throttle.js";
 import { Layouts } from "../../history/store/layouts.js";
 import { sameBytes } from "../../model/content.js";
 import type { RevisionId } from "../../model/loan.js";
-import { isWithin } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { CaptureRequest } from "./outcome.js";
@@ -40,8 +40,10 @@ export class TwinSearch implements Disposable {
     const { heads = [] } = this.dependencies.archive.manifests.known.manifest;
     this.expectedBytes += sizeBytes;
     const tablesBytes = this.hasRead ? Infinity : heads.reduce((sum, table) => sum + table.sizeBytes, 0);
+    // First, because a head that other work packs between the two reads would be in neither.
+    const unpacked = !this.hasPacked && this.expectedBytes >= PACKING_BYTES ? await this.unpackedPaths() : [];
     if (tablesBytes <= CHEAP_TABLES_BYTES || this.expectedBytes >= TABLES_SHARE * tablesBytes) await this.readHeads();
-    if (!this.hasPacked && this.expectedBytes >= PACKING_BYTES) await this.packJournals();
+    if (unpacked.length > 0) await this.pack(unpacked);
   }
 
   /** A large file that this capture has packed may have a copy further on. */
@@ -88,11 +90,13 @@ export class TwinSearch implements Disposable {
       }
   }
 
-  private async packJournals(): Promise<void> {
-    const { archive, journals } = this.dependencies;
+  private unpackedPaths(): Promise<FilePath[]> {
     this.hasPacked = true;
-    const paths = await journals.unpacked.paths();
-    if (paths.length === 0) return;
+    return this.dependencies.journals.unpacked.paths();
+  }
+
+  private async pack(paths: readonly FilePath[]): Promise<void> {
+    const { archive } = this.dependencies;
     await settle(this.dependencies, this.request.signal);
     for (const path of this.hasRead ? paths : []) {
       const head = await archive.headOf(path);
