@@ -6,7 +6,8 @@ import { type TestContext, test } from "node:test";
 import { OverwritePolicy, type SafefileClient } from "@safefile/client";
 import { now, start, until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
-import { startWorld } from "../support/world.js";
+import { startReplica } from "../support/replica.js";
+import { connect, startWorld } from "../support/world.js";
 import { type Kind, RESTORES, TREE_JOBS } from "./kinds.js";
 
 const HUGE_BYTES = 2 ** 40;
@@ -61,3 +62,13 @@ for (const [what, kind, begin] of JOBS) {
     assert.match(replica.logs(), /nothing of it is left to resolve/);
   });
 }
+
+test("a drain during the comparison fails no path of the restore", async (t) => {
+  const { cleanup, volume, redis, replica, id } = await readingJob(t, compare);
+  await replica.stop();
+  execFileSync("truncate", ["-s", "1", "a/huge", "b/huge"], { cwd: volume });
+  const { client } = connect(cleanup, await startReplica({ cleanup, volume, redis: [redis.url] }));
+  await until(async () => (await RESTORES.get(client, id)).state !== "RUNNING");
+  assert.equal((await client.getRestore(id)).progress?.filesFailed, 0n);
+  assert.notEqual((await RESTORES.get(client, id)).state, "FAILED");
+});
