@@ -121,7 +121,6 @@ test("an accident after a calm capture has its own alarm and good state; the fir
     await run(0, "snapshot", "list", "again"),
     /^(before-.*the good state, with the files of .*\n){5}late .*may hold the damage of an open alarm/,
   );
-  await client.snapshots.delete("late");
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
   for (const [at, round] of [
@@ -132,7 +131,10 @@ test("an accident after a calm capture has its own alarm and good state; the fir
     await run(0, ...alarms[at]!.alarm!.command.split(" ").slice(1));
     assert.equal(stateOf("again"), good[round]);
   }
-  for (const { incidentId } of alarms) await client.closeIncident(incidentId);
+  assert.match(await run(0, "close-incident", alarms[0]!.incidentId), /stay and may hold the damage: late\.$/m);
+  await client.snapshots.delete("late");
+  for (const { incidentId } of alarms.slice(1))
+    assert.doesNotMatch(await run(0, "close-incident", incidentId), /damage/);
   assert.deepEqual(await client.snapshots.list("again"), []);
 });
 

@@ -100,7 +100,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
       told.stdout,
       /^ALARM +Other programs have deleted 33 .*\n.*`safefile restore share --tree --snapshot/m,
     );
-    assert.match(told.stdout, /is protected: .*, but an alarm is open$/m);
+    assert.match(told.stdout, /has an open alarm: .*, none differs from its history$/m);
     const end = jsonLines((await status("ops", "--json")).stdout).at(-1)!;
     const paths = (list: unknown) => (list as { path: string }[]).map((each) => each.path);
     assert.deepEqual(

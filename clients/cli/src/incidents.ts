@@ -1,7 +1,6 @@
 import { EventSeverity, type Incident, IncidentKind, type WatchEventsResponse } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
-import { shownName } from "./names.js";
 import { incidentDocument, nameOf, timeText } from "./shown.js";
 
 export interface IncidentsFlags {
@@ -19,13 +18,6 @@ export async function incidents({ client, output, signal }: CommandContext, flag
   output.onlyPrints();
   for await (const incident of client.incidents({ unresolvedOnly: flags.unresolved ?? false, signal }))
     await output.item(incidentDocument(incident), ...incidentLines(output, incident));
-}
-
-/** `close-incident INCIDENT_ID` */
-export async function closeIncident({ client, output, signal }: CommandContext, incidentId: string): Promise<void> {
-  const closed = await client.closeIncident(incidentId, { signal });
-  const line = `closed the alarm of ${shownName(closed.path || ".")}; its snapshot ${closed.alarm?.snapshot} is deleted`;
-  await output.result(incidentDocument(closed), line);
 }
 
 /** `events --follow`: runs until Ctrl-C, which counts as success. */

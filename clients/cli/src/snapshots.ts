@@ -1,5 +1,5 @@
 import { type Incident, type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
-import { noteAlarms, openAlarms, overlap } from "./capture/open-alarms.js";
+import { noteAlarms, openAlarms, snapshotsAfter } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -77,8 +77,9 @@ export async function listSnapshots(context: CommandContext, typed: string | und
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
   const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
   const alarms = hasAlarm ? await openAlarms(context, "") : [];
+  const suspects = new Set(alarms.flatMap((alarm) => snapshotsAfter(alarm, snapshots)));
   const width = Math.max(0, ...snapshots.map(({ name }) => name.length));
-  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, snapshots, alarms)));
+  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, suspects, alarms)));
 }
 
 /** `snapshot delete NAME...` */
@@ -116,13 +117,14 @@ function documentOf(snapshot: Snapshot) {
 }
 
 /** A good state is made when the damage is found and before it is stored, so its own time would mislead. */
-function alarmNote(snapshot: Snapshot, all: readonly Snapshot[], alarms: readonly Incident[]): string | undefined {
+function alarmNote(
+  snapshot: Snapshot,
+  suspects: ReadonlySet<Snapshot>,
+  alarms: readonly Incident[],
+): string | undefined {
   const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;
   if (own) return `the good state, with the files of ${timeText(own.snapshotTime)}`;
-  const isAfterDamage = all
-    .slice(0, all.indexOf(snapshot))
-    .some(({ name, path }) => overlap(path, snapshot.path) && alarms.some(({ alarm }) => alarm?.snapshot === name));
-  return isAfterDamage ? "may hold the damage of an open alarm" : undefined;
+  return suspects.has(snapshot) ? "may hold the damage of an open alarm" : undefined;
 }
 
 function lineOf(snapshot: Snapshot, width: number, ofAlarm: string | undefined): string {

@@ -1,11 +1,11 @@
-import { type Incident, SafefileError } from "@safefile/client";
+import { type Incident, SafefileError, type Snapshot } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 
 /** Whether one of two trees lies in the other. */
-export const overlap = (left: string, right: string): boolean => isWithin(left, right) || isWithin(right, left);
+const overlap = (left: string, right: string): boolean => isWithin(left, right) || isWithin(right, left);
 
 /** The open alarms at, above and below `path`. None if the caller may not list them: they only add to other output. */
 export async function openAlarms({ client, signal }: CommandContext, path: string): Promise<Incident[]> {
@@ -17,6 +17,13 @@ export async function openAlarms({ client, signal }: CommandContext, path: strin
     if (!(error instanceof SafefileError)) throw error;
   }
   return alarms;
+}
+
+/** The snapshots that may hold the damage of an alarm: those of its tree that follow its good state in the list. */
+export function snapshotsAfter({ alarm }: Incident, oldestFirst: readonly Snapshot[]): Snapshot[] {
+  const at = oldestFirst.findIndex(({ name }) => name === alarm?.snapshot);
+  const good = oldestFirst[at];
+  return good ? oldestFirst.slice(at + 1).filter(({ path }) => overlap(path, good.path)) : [];
 }
 
 /** Tells the caller that has just captured `path` of its open alarms. */

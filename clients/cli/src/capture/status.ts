@@ -36,7 +36,7 @@ export async function status(context: CommandContext, typed: string | undefined,
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
   // Damage that a capture has stored does not differ from the history.
-  const alarmed = safety.document.alarms?.length ? ", but an alarm is open" : "";
+  const verdict = safety.document.alarms?.length ? "has an open alarm" : "is protected";
   await output.item(
     { ...summaryDocument(summary), protected: isProtected, ...safety.document },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
@@ -45,7 +45,7 @@ export async function status(context: CommandContext, typed: string | undefined,
       : undefined,
     gone ? `${treeText(path)} is gone: nothing is there. ${output.proposal`log ${path}`} has its history` : undefined,
     isProtected
-      ? `${treeText(path)} is protected: ${entries(entriesExamined)}, none differs from its history${alarmed}`
+      ? `${treeText(path)} ${verdict}: ${entries(entriesExamined)}, none differs from its history`
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,

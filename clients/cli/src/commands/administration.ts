@@ -1,7 +1,8 @@
 import { Argument, type Command, Option } from "commander";
 import { AUDIT_ACTIONS, type AuditAction, type AuditFlags, audit } from "../audit.js";
+import { closeIncident } from "../capture/close-incident.js";
 import { rebuildIndex } from "../change.js";
-import { closeIncident, events, incidents } from "../incidents.js";
+import { events, incidents } from "../incidents.js";
 import type { Invocation } from "../invocation.js";
 import { parseWindow, report } from "../report/report.js";
 import { top } from "../report/top.js";
