@@ -13,7 +13,7 @@ export const indexSettings = {
     256 * MiB,
     0,
     1024 * 1024 * MiB,
-    "About how much memory of Redis the revisions and paths of a volume of format 3 may take. Beyond it, the oldest packed revisions go, and the packs answer for them. Request ids and the log for watchers come on top.",
+    "About how much memory of Redis the revisions and paths of a volume may take. Beyond it, the oldest packed revisions go, and the packs answer for them. Request ids and the log for watchers come on top.",
   ),
   indexBacklogMax: number(
     10_000,
