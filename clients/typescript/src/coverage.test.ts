@@ -77,3 +77,28 @@ test("a caller that may read only a part of a tree has its restore points, and h
   assert.deepEqual([path, captureMs, restorePoints.length, more], ["a/b", NOW_MS - 2 * HOUR_MS, 1, []]);
   assert.match(problem, /open alarm/);
 });
+
+test("the captures and snapshots of a path do not count for a tree above it, whichever has the schedule", () => {
+  const listed = create(ListSnapshotsResponseSchema, {
+    captures: [
+      { path: "", confirmTime: ago(5) },
+      { path: "a", confirmTime: ago(1) },
+    ],
+    snapshots: [{ path: "a", captured: true, createTime: ago(1) }],
+  });
+  const found = (scheduled: string) =>
+    coverageOf("a/b", [hourly(scheduled)], listed, NOW_MS).map(({ path, captureMs, restorePoints, problem }) => [
+      path,
+      (NOW_MS - captureMs!) / HOUR_MS,
+      restorePoints.length,
+      problem,
+    ]);
+  assert.deepEqual(found("a"), [
+    ["a", 1, 1, ""],
+    ["", 5, 0, ""],
+  ]);
+  assert.deepEqual(found(""), [
+    ["", 5, 0, "the next one is late"],
+    ["a", 1, 1, ""],
+  ]);
+});

@@ -25,8 +25,9 @@ const msOf = (time: Timestamp | undefined): number => (time ? timestampMs(time) 
 export const overlaps = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
 
 /**
- * The scheduled trees at, above and below `path`, and the topmost of the others that were captured; those with a problem
- * first. `listed` is the answer of ListSnapshots for `path`.
+ * The scheduled trees at, above and below `path`, the captured ones at and above it, and the topmost of the others; those
+ * with a problem first. Each has only the captures and snapshots that cover all of it.
+ * `listed` is the answer of ListSnapshots for `path`.
  */
 export function coverageOf(
   path: string,
@@ -40,11 +41,10 @@ export function coverageOf(
   const hasAlarmAbove = all.some(({ role, pathHidden }) => pathHidden && role === SnapshotRole.GOOD_STATE);
   const trees = schedules.map((each) => each.path).filter((tree) => overlaps(tree, path));
   for (const tree of [...listed.captures, ...snapshots].map((each) => each.path).sort())
-    if (!trees.some((above) => isWithin(tree, above))) trees.push(tree);
+    if (!trees.some((above) => (isWithin(path, tree) ? tree === above : isWithin(tree, above)))) trees.push(tree);
   if (hasAlarmAbove && trees.length === 0) trees.push(path);
   const coverage = trees.map((tree): Coverage => {
-    // Of a tree above `path`, only that part matters.
-    const has = (each: { readonly path: string }): boolean => isWithin(isWithin(path, tree) ? path : tree, each.path);
+    const has = (each: { readonly path: string }): boolean => isWithin(tree, each.path);
     const schedule = schedules.find((each) => each.path === tree);
     const states = listed.captures.filter(has).sort((left, right) => msOf(left.confirmTime) - msOf(right.confirmTime));
     const job = schedule?.lastCapture;

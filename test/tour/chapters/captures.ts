@@ -141,7 +141,10 @@ export const captures: Chapter = {
       alarm: { command: string };
     };
     const { stdout } = await run("status share/a");
-    assert.match(stdout, /^last capture +(just now|\d+ \w+ ago).*\n(.*\n)+ALARM .*\n.*safefile restore share\/a /m);
+    assert.match(
+      stdout,
+      /^(last capture)? +(share\/a: )?(just now|\d+ \w+ ago).*\n(.*\n)+ALARM .*\n.*safefile restore share\/a /m,
+    );
     await run(alarm.command.replace(/^safefile /, ""));
     await run("rm -r share/b");
     await shows("share", tree);

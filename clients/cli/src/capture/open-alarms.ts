@@ -1,18 +1,13 @@
-import { type Incident, SafefileError, type Snapshot } from "@safefile/client";
+import { type Incident, overlaps, SafefileError, type Snapshot } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
-
-const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
-
-/** Whether one of two trees lies in the other. */
-const overlap = (left: string, right: string): boolean => isWithin(left, right) || isWithin(right, left);
 
 /** The open alarms at, above and below `path`. None if the caller may not list them: they only add to other output. */
 export async function openAlarms({ client, signal }: CommandContext, path: string): Promise<Incident[]> {
   const alarms: Incident[] = [];
   try {
     for await (const incident of client.incidents({ unresolvedOnly: true, signal }))
-      if (incident.alarm && overlap(incident.path, path)) alarms.push(incident);
+      if (incident.alarm && overlaps(incident.path, path)) alarms.push(incident);
   } catch (error) {
     if (!(error instanceof SafefileError)) throw error;
   }
@@ -23,7 +18,7 @@ export async function openAlarms({ client, signal }: CommandContext, path: strin
 export function snapshotsAfter({ alarm }: Incident, oldestFirst: readonly Snapshot[]): Snapshot[] {
   const at = oldestFirst.findIndex(({ name }) => name === alarm?.snapshot);
   const good = oldestFirst[at];
-  return good ? oldestFirst.slice(at + 1).filter(({ path }) => overlap(path, good.path)) : [];
+  return good ? oldestFirst.slice(at + 1).filter(({ path }) => overlaps(path, good.path)) : [];
 }
 
 /** Tells the caller that has just captured `path` of its open alarms. */

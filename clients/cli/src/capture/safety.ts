@@ -89,6 +89,8 @@ async function treesPart(
     ...shown.map((tree) => (trees.length > 1 || tree.path !== path ? `${treeText(tree.path)}: ` : "") + text(tree)),
     ...(trees.length > shown.length ? [`and ${trees.length - shown.length} more, which --json lists`] : []),
   ];
+  const hasScheduleAbove = (tree: Coverage): boolean =>
+    schedules.some((each) => overlaps(each.path, tree.path) && each.path.length < tree.path.length);
   const advice = `${output.proposal`capture ${path} --every 10min --keep-daily 7`} stores a schedule`;
   return {
     document: { trees: trees.map(treeDocument) },
@@ -96,7 +98,7 @@ async function treesPart(
       ...titled(
         "last capture",
         trees.length > 0
-          ? of((tree) => captureText(tree, mayAdminister))
+          ? of((tree) => captureText(tree, mayAdminister && !hasScheduleAbove(tree)))
           : [mayAdminister ? `none is recorded; ${advice}` : NONE_SEEN],
       ),
       ...titled("restore points", trees.length > 0 ? of(pointsText) : ["none"]),
@@ -114,9 +116,9 @@ const treeDocument = ({ path, schedule, captureMs, problem, restorePoints }: Cov
   newestRestorePointTime: timeText(restorePoints.at(-1)?.createTime),
 });
 
-function captureText({ schedule, captureMs, problem }: Coverage, seesAll: boolean): string {
+function captureText({ schedule, captureMs, problem }: Coverage, needsOwn: boolean): string {
   const age = captureMs === undefined ? "none is recorded" : ageText(Date.now() - captureMs);
-  return `${age}${schedule ? `, every ${intervalText(schedule)}` : seesAll ? ", no schedule" : ""}${problem && `; ${problem}`}`;
+  return `${age}${schedule ? `, every ${intervalText(schedule)}` : needsOwn ? ", no schedule" : ""}${problem && `; ${problem}`}`;
 }
 
 function pointsText({ schedule, restorePoints }: Coverage): string {
