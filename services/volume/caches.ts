@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { askForFile, askServer, OPEN_PLAIN, statxAtServer } from "./native.js";
 import { fsync, pool } from "./pool.js";
@@ -11,6 +12,9 @@ const CEPH = 0x00c36400;
 
 /** The directory that the service holds open, below which its names are. */
 const DESCRIPTOR = /^\/proc\/self\/fd\/\d+$/;
+
+/** The calls by name, but for `lstat` and `readdir`, before which the server is always asked. */
+const BY_NAME = ["open", "chmod", "utimes", "rename", "link", "unlink", "mkdir", "rmdir"] as const;
 
 /**
  * Gets past what the client of a network file system remembers of names and attributes. Where the server tells its
@@ -62,15 +66,28 @@ export class Caches {
     return found && statAt(found, 0);
   }
 
-  /** Opens a name of the service, which another host may have made since this one saw it missing. */
-  async pastMissing<Opened>(name: string, open: () => Promise<Opened>): Promise<Opened> {
-    try {
-      return await open();
-    } catch (error) {
-      if (!this.followDirectories || codeOf(error) !== "ENOENT") throw error;
-      await this.beforeStat(name);
-      return await open();
-    }
+  /**
+   * Repeats a call once if it misses a name below the open directory `control`. Another host may have made the name since
+   * this one saw it missing, or made its directory again: a server that still holds the removed one answers ENOENT for
+   * it, not ESTALE. No call on a live file is repeated, because another program may have put a new one there.
+   */
+  pastMissing(calls: FileCalls, control: number): FileCalls {
+    if (!this.followDirectories) return calls;
+    const isOwn = (name: unknown): name is string =>
+      typeof name === "string" && name.startsWith(`/proc/self/fd/${control}/`);
+    const repeated = BY_NAME.map((call) => [
+      call,
+      async (...values: unknown[]) => {
+        try {
+          return await Reflect.apply(calls[call], calls, values);
+        } catch (error) {
+          if (codeOf(error) !== "ENOENT" || !isOwn(values[0])) throw error;
+          for (const name of values.filter(isOwn)) await this.beforeStat(name);
+          return await Reflect.apply(calls[call], calls, values);
+        }
+      },
+    ]);
+    return { ...calls, ...Object.fromEntries(repeated) };
   }
 
   /** Before another look at the live path `path` below `root`, which another host may have changed. */
@@ -86,7 +103,7 @@ export class Caches {
   }
 }
 
-/** Asks for a directory. The client may remember that it is missing, so the one above is asked for first then. */
+/** Asks for a directory. The client may remember a removed one, or that it is missing, so the one above is asked for first then. */
 async function askFor(directory: string): Promise<void> {
   if ((await askServer(`${directory}/.`)) || DESCRIPTOR.test(directory)) return;
   await askFor(dirname(directory));

@@ -171,17 +171,19 @@ const STATX_ATTR_ENCRYPTED = 0x800;
 
 /** AT_STATX_FORCE_SYNC. */
 const ASK_SERVER = 0x2000;
+/** The offset of stx_nlink. */
+const STATX_LINKS_AT = 16;
 
 /**
  * Has a network file system compare what it caches of a file or directory with its server. An NFS client then also looks
- * up the names in a changed directory again. False when that failed, for any reason.
+ * up the names in a changed directory again. False when that failed, or when the server holds the file but has removed it.
  */
 export function askServer(path: string): Promise<boolean> {
   const found = Buffer.alloc(STATX_BYTES);
   return inPool(
     statx,
     [AT_FDCWD, cString(path), STATX_FLAGS | ASK_SERVER, STATX_MASK, found],
-    (result) => result === 0,
+    (result) => result === 0 && found.readUInt32LE(STATX_LINKS_AT) > 0,
   );
 }
 

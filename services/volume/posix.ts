@@ -93,8 +93,9 @@ export class PosixVolume implements Volume {
     const { kind, why } = judge(setting, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const calls = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
-    const caches = kind === "local" ? undefined : new Caches(type, calls === cephCalls);
+    const plain = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
+    const caches = kind === "local" ? undefined : new Caches(type, plain === cephCalls);
+    const calls = caches?.pastMissing(plain, control) ?? plain;
     const volume = new PosixVolume(calls, root, control, synced, kind, why, bootId, onDurabilityError, caches);
     if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
     if (!caches) return volume;
@@ -211,10 +212,8 @@ export class PosixVolume implements Volume {
   }
 
   openRead(name: Name): Promise<Handle> {
-    const { caches, calls } = this;
-    if (!caches || !name.at.startsWith(this.control("").at)) return this.openPlain(name, constants.O_RDONLY);
-    const current = caches.holdsSizes ? withCurrentSize(calls, name.at) : calls;
-    return caches.pastMissing(name.at, () => this.openPlain(name, constants.O_RDONLY, current));
+    const mayBeShort = this.caches?.holdsSizes && name.at.startsWith(this.control("").at);
+    return this.openPlain(name, constants.O_RDONLY, mayBeShort ? withCurrentSize(this.calls, name.at) : this.calls);
   }
 
   async openFollowed(name: Name): Promise<Handle> {

@@ -13,6 +13,13 @@ const VERSIONS = 40;
 /** Its first byte says how long it is, so a reader can tell a whole version from a mixture. */
 const versionOf = (number: number): string => String.fromCharCode(48 + number).repeat(100 + 10 * number);
 
+/** An NFS server holds a removed directory for a moment, so only about one round in five meets that. */
+const ROUNDS = 6;
+
+function found(answer: unknown): void {
+  if (!answer) throw Object.assign(new Error("it is missing"), { code: "ENOENT" });
+}
+
 export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   async "a file of the store that is replaced all the time is always read whole, on both hosts"({ one, other }) {
     const replace = async (number: number): Promise<void> => {
@@ -87,9 +94,9 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
 
   async "no call is stale in a directory of the store that the other host has removed, or made again"({ one, other }) {
     const calls: Record<string, (volume: Volume, at: (below: string) => Name) => Promise<unknown>> = {
-      list: (volume, at) => volume.list(at("")),
-      stat: (volume, at) => volume.stat(at("/file")),
-      read: (volume, at) => readWhole(volume, at("/file")),
+      list: async (volume, at) => found((await volume.list(at("")))?.includes("file")),
+      stat: async (volume, at) => found(await volume.stat(at("/file"))),
+      read: async (volume, at) => found(await readWhole(volume, at("/file"))),
       create: (volume, at) => volume.createWith(at("/new"), "", false),
       unlink: (volume, at) => volume.unlink(at("/file")),
       mkdir: (volume, at) => volume.makeDirectory(at("/new")),
@@ -102,8 +109,9 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
     };
     const wrong: string[] = [];
     for (const [call, make] of Object.entries(calls))
-      for (const isMadeAgain of [false, true]) {
-        const top = `fenced/${call}-${isMadeAgain}`;
+      for (let round = 0; round <= ROUNDS; round++) {
+        const isMadeAgain = round > 0;
+        const top = `fenced/${call}-${round}`;
         const fill = async ({ volume } = one): Promise<void> => {
           for (const each of [top, `${top}/in`]) await volume.makeDirectory(volume.control(each));
           for (const each of ["in/file", "in.source"])
