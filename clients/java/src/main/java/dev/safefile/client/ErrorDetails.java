@@ -10,6 +10,7 @@ import com.google.rpc.ResourceInfo;
 import com.google.rpc.RetryInfo;
 import com.google.rpc.Status;
 import io.grpc.Metadata;
+import java.nio.channels.ClosedChannelException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -41,10 +42,15 @@ final class ErrorDetails {
             return Failures.own(io.grpc.Status.Code.RESOURCE_EXHAUSTED, problem, Map.of(), Outcome.NOT_COMMITTED);
         }
         // A proxy resets the stream when it has lost its replica.
-        boolean broke = found.isEmpty() && STREAM_BROKE.matcher(message).find();
+        boolean broke = found.isEmpty() && (STREAM_BROKE.matcher(message).find() || isClosed(status));
         SafefileException.Facts facts = found.map(ErrorDetails::of).orElse(SafefileException.Facts.NONE);
         return new SafefileException(
                 broke ? io.grpc.Status.Code.UNAVAILABLE : status.getCode(), message, facts, status.getCause());
+    }
+
+    /** gRPC's Netty transport gives UNKNOWN for a write to a connection that has just closed. */
+    private static boolean isClosed(io.grpc.Status status) {
+        return status.getCode() == io.grpc.Status.Code.UNKNOWN && status.getCause() instanceof ClosedChannelException;
     }
 
     /** The message with its cause: "io exception" alone does not say that the connection was refused. */

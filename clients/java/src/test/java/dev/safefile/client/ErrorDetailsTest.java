@@ -14,6 +14,7 @@ import com.google.rpc.RetryInfo;
 import dev.safefile.v1.ErrorReason;
 import io.grpc.Metadata;
 import io.grpc.Status;
+import java.nio.channels.ClosedChannelException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
@@ -37,6 +38,14 @@ class ErrorDetailsTest {
                 .putMetadata("stage", "lock")
                 .putMetadata("request_id", "r")
                 .build();
+    }
+
+    @Test
+    void aConnectionThatClosesUnderACallIsUnavailable() {
+        Status unknown = Status.UNKNOWN.withDescription("channel closed");
+        Status closed = unknown.withCause(new ClosedChannelException());
+        assertEquals(Status.Code.UNAVAILABLE, ErrorDetails.of(closed, null).code());
+        assertEquals(Status.Code.UNKNOWN, ErrorDetails.of(unknown, null).code());
     }
 
     @Test
