@@ -9,7 +9,8 @@ need() {
 }
 need rpc.nfsd nfs-kernel-server
 need modprobe kmod
-[ -n "${TOUR:-}" ] || test/linear/judge/build.sh >/dev/null
+# Here, because Go writes to its cache even when nothing has changed.
+[ -n "${TOUR:-}" ] || JUDGE=$(test/linear/judge/build.sh)
 
 if { modprobe -a nfsd nfsv4 2>/dev/null || true; } && grep -q nfsd /proc/filesystems; then exec "${run[@]}"; fi
 
@@ -27,7 +28,8 @@ trap 'rm -rf "$machine"' EXIT
 truncate -s 4G "$machine/disk"
 {
   echo '#!/bin/bash'
-  printf 'export %q\n' "PATH=$PATH" "REDIS_SERVER_BIN=${REDIS_SERVER_BIN:-}" "TOUR=${TOUR:-}" "ONLY=${ONLY:-}" "MINUTES=${MINUTES:-4}"
+  printf 'export %q\n' "PATH=$PATH" "REDIS_SERVER_BIN=${REDIS_SERVER_BIN:-}" "TOUR=${TOUR:-}" "ONLY=${ONLY:-}" "MINUTES=${MINUTES:-4}" \
+    "SAFEFILE_TEST_JUDGE=${JUDGE:-}"
   cat <<INSIDE
 export HOME=/root LANG=C.UTF-8 SLOWNESS=8 TMPDIR=/run/disk/tmp NODE_COMPILE_CACHE=/run/compiled
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t tmpfs run /run

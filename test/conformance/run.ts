@@ -26,6 +26,8 @@ export interface Service {
 const NOBODY = "127.0.0.1:1";
 /** Ends a step that hangs. A snapshot may take long: it packs what all earlier cases wrote, beside other tests. */
 const STEP_MS_MAX = 120_000;
+/** For a call or a state that must come by itself. A planted bug uses all of it, within the time limit of its test. */
+const WAIT_MS_MAX = 45_000;
 const POLL_MS = 20;
 /** Another program of the replicas' user writes a file. */
 const WRITE = 'mkdir -p "$(dirname "$1")" && printf %s "$2" >"$1"';
@@ -143,7 +145,7 @@ class Run {
       this.#later.set(step.as!, { verb: step.do, answer: ask() });
       return;
     }
-    const endMs = performance.now() + STEP_MS_MAX;
+    const endMs = performance.now() + WAIT_MS_MAX;
     for (;;) {
       const answer = await this.#withinTime(ask(), step.do);
       try {
@@ -222,7 +224,7 @@ class Run {
   }
 
   async #until({ on, calls }: { on: string; calls: number }): Promise<void> {
-    const endMs = performance.now() + STEP_MS_MAX;
+    const endMs = performance.now() + WAIT_MS_MAX;
     while (this.#seen(on).length < calls) {
       if (performance.now() > endMs) throw new Failed(`${this.#seen(on).length} calls of ${on}`);
       await sleep(POLL_MS);

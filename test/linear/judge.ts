@@ -19,6 +19,8 @@ export class Judge {
 
   /** Builds the judge. Returns a sentence with the reason when this machine cannot. */
   static build(): Judge | string {
+    // The emulated machine of the NFS test cannot write to the checkout, and gets a judge that was built outside.
+    if (process.env.SAFEFILE_TEST_JUDGE) return new Judge(process.env.SAFEFILE_TEST_JUDGE);
     const { status, stdout, stderr } = spawnSync("bash", [BUILD], { encoding: "utf8" });
     const said = stdout.trim();
     // On a machine with Go a failed build is an error.

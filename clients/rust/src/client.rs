@@ -35,6 +35,8 @@ pub struct Client {
 
 /// An entry of a directory.
 #[derive(Clone, Debug)]
+// Nearly every entry is a file, and a box would break the programs that match on it.
+#[allow(clippy::large_enum_variant)]
 pub enum Listed {
     /// A file or directory with its path.
     File(v1::FileInfo),
