@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { chown, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -171,7 +171,8 @@ export function runReplicasAsRoot(): void {
 /** Benchmarks start their replicas here, too, and keep their own user. */
 function defaultUser(volume: string): number {
   if (!IS_ROOT || isAboutRoot || !keepsRoot(process.argv[1] ?? "")) return process.geteuid!();
-  if (statSync(volume, { throwIfNoEntry: false })?.uid === 0) giveToOrdinaryUser(volume);
+  // A replica may also be started while the volume's server is away.
+  if (existsSync(volume) && statSync(volume).uid === 0) giveToOrdinaryUser(volume);
   return ORDINARY_USER.uid;
 }
 
