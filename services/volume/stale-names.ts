@@ -6,6 +6,7 @@
  * This file is the one answer. A reader of the store gets the file that has the name now, or ENOENT if none has.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { FilePath } from "../model/path.js";
 import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
 
 /**
@@ -79,9 +80,18 @@ export function withoutStaleNames<Real extends Volume>(real: Real): Real {
     // On `wrapped`, so that it opens its file by the calls above.
     readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
   };
+  // An NFS client goes on opening a removed directory by its path, until it has asked for the directory above.
+  const refresh = async (path: FilePath | Name): Promise<boolean> => {
+    if (typeof path === "string") await real.refresh(path);
+    return true;
+  };
   const looks = LOOKS.map((call) => [
     call,
-    (...values: unknown[]) => untilFresh(() => Reflect.apply(real[call], real, values)),
+    (path: FilePath | Name, ...rest: unknown[]) =>
+      untilFresh(
+        () => Reflect.apply(real[call], real, [path, ...rest]),
+        () => refresh(path),
+      ),
   ]);
   return Object.assign(wrapped, guarded, Object.fromEntries(looks));
 }

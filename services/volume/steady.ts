@@ -1,6 +1,6 @@
 import type { FileCalls } from "./calls.js";
 import { pastLateOwners } from "./late-owners.js";
-import { askForFile } from "./native.js";
+import { askForFile, askServer } from "./native.js";
 import { fill, pool } from "./pool.js";
 import { untilFresh } from "./stale-names.js";
 
@@ -26,7 +26,8 @@ export const again =
 /** The client looks each part up again: the stale one may be a directory on the way. False if it is the open one. */
 async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
   for (const part of parts) await askForFile(part);
-  return open === undefined || (await askForFile(`${open}.`));
+  // On NFS, only the second question shows that the directory is gone.
+  return open === undefined || ((await askForFile(`${open}.`)) && (await askServer(`${open}.`)));
 }
 
 /** The open directory at which `path` begins, and each name from there on. */

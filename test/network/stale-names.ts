@@ -13,7 +13,7 @@ const VERSIONS = 40;
 /** Its first byte says how long it is, so a reader can tell a whole version from a mixture. */
 const versionOf = (number: number): string => String.fromCharCode(48 + number).repeat(100 + 10 * number);
 
-/** An NFS server holds a removed directory for a moment, so only about one round in five meets that. */
+/** An NFS server holds a removed directory for a moment, and answers differently meanwhile. Rounds meet both. */
 const ROUNDS = 6;
 
 function found(answer: unknown): void {
@@ -73,7 +73,7 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
     };
     const stale: string[] = [];
     for (const [call, look] of Object.entries(looks))
-      for (const removed of [`${call}-file/f`, `${call}-directory`]) {
+      for (const removed of [`${call}-file/f`, ...Array.from({ length: ROUNDS }, (_, round) => `${call}-${round}`)]) {
         const top = removed.split("/")[0];
         const make = async (): Promise<void> => {
           await mkdir(`${roots[0]}/${top}`, { recursive: true });
