@@ -27,9 +27,16 @@ export const monitoring: Chapter = {
     assert.deepEqual([damaged, repaired], [0, 0]);
   },
 
-  "the report shows all replicas, and no call that failed": async ({ stage, admin }) => {
+  "the report shows all replicas, and no call that failed": async ({ stage, admin, until }) => {
     assert.match((await admin("top --count 1")).stdout, /serving/);
-    const { replicas, activity, warnings } = (await admin("report --json")).json;
+    let report = await admin("report --json");
+    // A report waits only two seconds for the size of the history. The count goes on, and a later report has it.
+    await until("the history is counted", async () => {
+      if (!report.stdout.includes("still being counted")) return true;
+      report = await admin("report --json");
+      return false;
+    });
+    const { replicas, activity, warnings } = report.json;
     assert.equal(replicas.length, stage.hostCount);
     assert.deepEqual(
       [activity.calls.failed, activity.operations.failed, warnings],
