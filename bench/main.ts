@@ -139,10 +139,10 @@ if (ONLY.length === 0 && !isQuick)
 
 /** The command that repeats one measurement with the settings of this run. */
 function commandFor(name: string): string {
-  const settings = ["ROUNDS", "MS", "WARM_MS"].flatMap((each) => {
-    const value = process.env[`SAFEFILE_BENCH_${each}`];
-    return value ? [`SAFEFILE_BENCH_${each}=${value}`] : [];
-  });
+  const settings = Object.entries(process.env)
+    .filter(([variable, value]) => value && /^SAFEFILE_BENCH_(?!(CASES|RECORD|DIR|WHERE)$)/.test(variable))
+    .map(([variable, value]) => `${variable}=${value}`)
+    .sort();
   // A comma separates the words of SAFEFILE_BENCH_CASES.
   const words = name.replace(/\s*\d*,.*/, "");
   return [`SAFEFILE_BENCH_CASES="${words}"`, ...settings, `make ${isQuick ? "bench-quick" : "bench"}`].join(" ");
