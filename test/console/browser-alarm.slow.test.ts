@@ -128,6 +128,9 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     for (const name of ["Deleted: 34", "Modified: 10", "Added: 30"]) await page.getByRole("button", { name }).waitFor();
     await tab.row("<u>draft<img src=x>.txt").waitFor();
     assert.equal(await page.locator("main :is(img, u)").count(), 0);
+    await tab.inspect("alarm-with-odd-names");
+    await page.getByLabel("Filter by name").fill("reports");
+    await page.getByRole("button", { name: "Deleted: 30 of 34" }).waitFor();
     await tab.inspect("alarm", "light", "phone");
     const listed = () => page.locator("tbody a").allTextContents();
     await page.getByLabel("Filter by name").fill("FÉVRIER/");

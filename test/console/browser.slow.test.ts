@@ -210,8 +210,9 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
     await tab.inspect("audit");
   });
 
+  // Outside of the step, which may take only two minutes.
+  await keepBusy([served, other], BUSY_MINUTES);
   await step("sees the replicas, Redis, and the report's figures in charts", async () => {
-    await keepBusy([served, other], BUSY_MINUTES);
     await tab.follow("Cluster");
     await tab.follow("15 min");
     for (const { replica } of [served, other]) await tab.sees("Serving", tab.row(replica.incarnation));
