@@ -12,6 +12,7 @@ import { volumeError } from "../storage/protocol/client-error.js";
 import { DoubtError, SetAsideError } from "../storage/protocol/found.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
+import { isFreeing } from "../write/pipeline/freeing.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
 
 /** How many damaged contents this replica remembers, to report each once. Beyond that it reports no more. */
@@ -219,7 +220,9 @@ export class Notices {
 
   private committed(operation: Operation, { record, unpublished }: Receipt): void {
     if (unpublished instanceof SafeOperationError) this.unpublished(operation.id, unpublished, operation.traceId);
-    for (const reason of Object.keys(VOLUME_REASONS)) this.incidents.close(reason);
+    // A delete also commits on a full volume. A new incident after each would take the inode that it has freed (I20).
+    for (const reason of Object.keys(VOLUME_REASONS))
+      if (reason !== "VOLUME_FULL" || !isFreeing(operation)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;
     for (const { path, external, revision } of record.changes) {
       if (!external) continue;

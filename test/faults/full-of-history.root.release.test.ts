@@ -157,6 +157,9 @@ for (const [fileSystem, what] of [
     // A delete that the reserve cannot hold leaves enough of it for smaller ones.
     if (many.length > 0) await assert.rejects(client.remove("many", { recursive: true }), { reason: "VOLUME_FULL" });
     for (const file of many) await client.remove(file);
+    let count = 0;
+    for await (const { message } of client.incidents()) if (/volume is full/.test(message)) count += 1;
+    assert(count <= 1, `${count} incidents have taken what the deletes have freed`);
     disk.fill(what);
     await command("retention", ".", "--keep-last", "2");
     disk.fill(what);

@@ -6,7 +6,7 @@ import type { Submission, Submit } from "./submit.js";
 
 const isRemoval = ({ kind }: Pick<Intent, "kind">): boolean => kind === "DELETE" || kind === "REMOVE_DIRECTORY";
 
-const isFreeing = ({ intents, large }: Submission): boolean =>
+export const isFreeing = ({ intents, large }: Pick<Submission, "intents" | "large">): boolean =>
   large
     ? large.intents.every(isRemoval) && (large.wholes ?? []).every(({ action }) => action === "delete")
     : intents.length > 0 && intents.every(isRemoval);
