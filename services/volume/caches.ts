@@ -69,7 +69,7 @@ export class Caches {
   /**
    * Repeats a call once if it misses a name below the open directory `control`. Another host may have made the name since
    * this one saw it missing, or made its directory again: a server that still holds the removed one answers ENOENT for
-   * it, not ESTALE. No call on a live file is repeated, because another program may have put a new one there.
+   * it, not ESTALE. A call whose source is a live file is not repeated: another program may have put a new one there.
    */
   pastMissing(calls: FileCalls, control: number): FileCalls {
     if (!this.followDirectories) return calls;
