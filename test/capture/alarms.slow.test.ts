@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
-import { after, before, test } from "node:test";
+import { after, before, mock, test } from "node:test";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
+import { runHere } from "../clients/in-process.js";
 import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, safefile } from "../support/cli.js";
@@ -132,9 +133,17 @@ test("an accident after a calm capture has its own alarm and good state; the fir
     assert.equal(stateOf("again"), good[round]);
   }
   assert.match(await run(0, "close-incident", alarms[0]!.incidentId), /stay and may hold the damage: late\.$/m);
-  await client.snapshots.delete("late");
-  for (const { incidentId } of alarms.slice(1))
-    assert.doesNotMatch(await run(0, "close-incident", incidentId), /damage/);
+  const late = ["late", "late2", "late3", "late4", "late5", "late6", "late7"];
+  for (const name of late.slice(1)) await client.snapshots.create("again", name);
+  assert.match(await run(0, "close-incident", alarms[1]!.incidentId), /damage: late, .*late5, and 2 more\.$/m);
+  assert.deepEqual(JSON.parse(await run(0, "close-incident", alarms[2]!.incidentId, "--json")).suspectSnapshots, late);
+  for (const name of late) await client.snapshots.delete(name);
+  assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /damage/);
+  const refused = () => client.stat("missing");
+  mock.method(Object.getPrototypeOf(client.snapshots), "list", refused, { times: 1 });
+  const unlisted = await runHere(["close-incident", alarms[4]!.incidentId], { SAFEFILE_ADDRESS: replica.address });
+  assert.equal(unlisted.code, 0);
+  assert.match(unlisted.stderr, /may hold the damage, and could not be listed/);
   assert.deepEqual(await client.snapshots.list("again"), []);
 });
 

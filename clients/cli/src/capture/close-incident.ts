@@ -10,16 +10,21 @@ const NAMES_MAX = 5;
 export async function closeIncident({ client, output, signal }: CommandContext, incidentId: string): Promise<void> {
   // They only add to the output, so a refusal must not keep the alarm open.
   const snapshots = await client.snapshots.list("", { signal }).catch((error: unknown) => {
-    if (error instanceof SafefileError) return [];
+    if (error instanceof SafefileError) return error;
     throw error;
   });
   const closed = await client.closeIncident(incidentId, { signal });
   const line = `closed the alarm of ${shownName(closed.path || ".")}; its snapshot ${closed.alarm?.snapshot} is deleted`;
-  await output.result(incidentDocument(closed), line);
+  if (snapshots instanceof SafefileError) {
+    await output.result(incidentDocument(closed), line);
+    output.doubt(closed.path, `Later snapshots may hold the damage, and could not be listed: ${snapshots.message}`);
+    return;
+  }
   const names = snapshotsAfter(closed, snapshots)
     .filter(({ role }) => role !== SnapshotRole.GOOD_STATE && role !== SnapshotRole.PRECAUTION)
     .map(({ name }) => name);
+  await output.result({ ...incidentDocument(closed), suspectSnapshots: names }, line);
   if (names.length === 0) return;
-  const more = names.length > NAMES_MAX ? `, and ${names.length - NAMES_MAX} later ones` : "";
+  const more = names.length > NAMES_MAX ? `, and ${names.length - NAMES_MAX} more` : "";
   output.note(`Snapshots that stay and may hold the damage: ${names.slice(0, NAMES_MAX).join(", ")}${more}.`);
 }
