@@ -98,3 +98,15 @@ test("version shows that of the replica, and that of the command even without a 
   assert.deepEqual([alone.code, JSON.parse(alone.stdout)], [5, { client: VERSION, server: null }]);
   assert.deepEqual(await run("version", "--client"), { code: 0, stdout: `client ${VERSION}\n`, stderr: "" });
 });
+
+test("status does not report a lack of a schedule for a tree below a scheduled one", async (t) => {
+  const { address, run } = await served(t);
+  using client = new SafefileClient({ address });
+  await client.write("share/a/file", Buffer.from("a"));
+  await client.captures.run("share/a");
+  assert.match((await run("status", "share/a")).stdout, /no schedule/);
+  assert.equal((await run("capture", "share", "--every", "1h")).code, 0);
+  const { stdout } = await run("status", "share/a");
+  assert.match(stdout, /share: .*every 1/);
+  assert.doesNotMatch(stdout, /no schedule/);
+});

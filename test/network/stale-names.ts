@@ -61,7 +61,10 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
     }
   },
 
-  async "no look is stale at a live file whose directory the other host has made again"({ roots, other: { volume } }) {
+  async "I2: no look is stale at a live file whose directory the other host has made again"({
+    roots,
+    other: { volume },
+  }) {
     const looks: Record<string, (live: LiveName) => Promise<unknown>> = {
       xattrs: (live) => volume.xattrs(live),
       acl: (live) => volume.acl(live),
@@ -92,7 +95,10 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
     assert.deepEqual(stale, []);
   },
 
-  async "no call is stale in a directory of the store that the other host has removed, or made again"({ one, other }) {
+  async "I7: no call is stale in a directory of the store that the other host has removed, or made again"({
+    one,
+    other,
+  }) {
     const calls: Record<string, (volume: Volume, at: (below: string) => Name) => Promise<unknown>> = {
       list: async (volume, at) => found((await volume.list(at("")))?.includes("file")),
       stat: async (volume, at) => found(await volume.stat(at("/file"))),

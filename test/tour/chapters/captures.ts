@@ -143,7 +143,7 @@ export const captures: Chapter = {
     const { stdout } = await run("status share/a");
     assert.match(
       stdout,
-      /^(last capture)? +(share\/a: )?(just now|\d+ \w+ ago).*\n(.*\n)+ALARM .*\n.*safefile restore share\/a /m,
+      /^last capture(.*\n(?= ))* +(share\/a: )?(just now|\d+ \w+ ago).*\n(.*\n)+ALARM .*\n.*safefile restore share\/a /m,
     );
     await run(alarm.command.replace(/^safefile /, ""));
     await run("rm -r share/b");
