@@ -19,7 +19,7 @@ import { redisServer } from "../../test/support/redis.js";
 import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
-import { scratchIn, scratchInMemory } from "./scratch.js";
+import { rightsOf, scratchIn, scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
 import { keepsRoot, PARTS, partOf, TIERS, tierOf } from "./tiers.js";
 import { recordedTimes, reportTimes, type Time } from "./times.js";
@@ -79,6 +79,7 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   const totals: Counts = { passed: 0, failed: 0, skipped: 0 };
   const times: Time[] = [];
   const failures = new Map<string, string>();
+  const rights = rightsOf(tmpdir());
   await inSlots(files, async (file) => {
     if (signal.aborted) return;
     const dropsRoot = IS_ROOT && !keepsRoot(file.source);
@@ -116,6 +117,11 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   if (signal.aborted) {
     console.log(`SAFEFILE_TEST_MINUTES ended the run, and ${files.length - times.length} files have not begun.`);
     totals.failed += files.length - times.length;
+  }
+  // A test that keeps root can lock all other users of the machine out of it.
+  if (rightsOf(tmpdir()) !== rights) {
+    console.log(`${tmpdir()} had ${rights} before the tests, and now has ${rightsOf(tmpdir())}. Change it back.`);
+    totals.failed += 1;
   }
   return totals;
 }

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { freemem } from "node:os";
 import path from "node:path";
 
@@ -29,4 +29,10 @@ export function scratchInMemory(): string | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** The mode and owner of a directory, in words. */
+export function rightsOf(directory: string): string {
+  const { mode, uid, gid } = statSync(directory);
+  return `mode ${(mode & 0o7777).toString(8)} and owner ${uid}:${gid}`;
 }

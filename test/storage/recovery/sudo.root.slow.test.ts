@@ -1,7 +1,7 @@
 /** Root runs the commands for a bad day on the volume of an ordinary user. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { chmodSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { REPLICA_MAIN } from "../../../services/node-arguments.js";
@@ -24,7 +24,6 @@ test("recover, repair and rebuild leave nothing of root, and a replica names the
   rmSync(`${volume}/new`, { recursive: true, force: true });
   const [mirror, rebuilt] = [await tempDir(cleanup), await tempDir(cleanup)];
   giveToOrdinaryUser(volume, mirror, rebuilt);
-  chmodSync(`${volume}/..`, 0o755);
   const run = (root: string, words: string[], user: string[] = []) => {
     const [program, ...rest] = [...user, process.execPath, REPLICA_MAIN, ...words];
     const env = {
