@@ -79,7 +79,7 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   const totals: Counts = { passed: 0, failed: 0, skipped: 0 };
   const times: Time[] = [];
   const failures = new Map<string, string>();
-  const rights = rightsOf(tmpdir());
+  const rights = new Map([tmpdir(), process.env.SAFEFILE_TEST_DIR || tmpdir()].map((each) => [each, rightsOf(each)]));
   await inSlots(files, async (file) => {
     if (signal.aborted) return;
     const dropsRoot = IS_ROOT && !keepsRoot(file.source);
@@ -118,9 +118,10 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
     console.log(`SAFEFILE_TEST_MINUTES ended the run, and ${files.length - times.length} files have not begun.`);
     totals.failed += files.length - times.length;
   }
-  // A test that keeps root can lock all other users of the machine out of it.
-  if (rightsOf(tmpdir()) !== rights) {
-    console.log(`${tmpdir()} had ${rights} before the tests, and now has ${rightsOf(tmpdir())}. Change it back.`);
+  // A test that keeps root can lock all other users of the machine out of these directories.
+  for (const [directory, before] of rights) {
+    if (rightsOf(directory) === before) continue;
+    console.log(`${directory} had ${before} before the tests, and now has ${rightsOf(directory)}. Change it back.`);
     totals.failed += 1;
   }
   return totals;

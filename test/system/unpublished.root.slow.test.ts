@@ -47,7 +47,7 @@ test("changes that cannot be published stop only themselves, and the commands of
   const shell = (command: string) => execFileSync("sh", ["-ec", command], { cwd: volume });
   await commitAll(volume, redis.url);
   giveToOrdinaryUser(volume, mirror);
-  shell(`chmod 755 ..; ${OBSTACLES}`);
+  shell(OBSTACLES);
   const config = { mirrorUrl: pathToFileURL(mirror).href, heartbeatMs: 200 };
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], config });
   const [one, two] = [await start(), await start()];

@@ -63,7 +63,7 @@ test("health names a path that the replay could not bring back, until it is chan
   const volume = await disk.cut();
   giveToOrdinaryUser(volume);
   const shell = (command: string) => execFileSync("sh", ["-ec", command], { cwd: volume });
-  shell("chmod 755 ..; chown 4321 foreign");
+  shell("chown 4321 foreign");
   const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { heartbeatMs: 200 } });
   const health = async () => (await safefile(["health"], replica)).stdout;
   const command = await eventually(async () => {
