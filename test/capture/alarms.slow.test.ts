@@ -137,13 +137,19 @@ test("an accident after a calm capture has its own alarm and good state; the fir
   for (const name of late.slice(1)) await client.snapshots.create("again", name);
   assert.match(await run(0, "close-incident", alarms[1]!.incidentId), /damage: late, .*late5, and 2 more\.$/m);
   assert.deepEqual(JSON.parse(await run(0, "close-incident", alarms[2]!.incidentId, "--json")).suspectSnapshots, late);
+  const env = { SAFEFILE_ADDRESS: replica.address };
+  const repeated = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
+  assert.equal(repeated.code, 0);
+  assert.equal(JSON.parse(repeated.stdout).suspectSnapshots, undefined, "an empty list would say that none is damaged");
+  const { note } = JSON.parse(repeated.stderr).doubt;
+  assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
   for (const name of late) await client.snapshots.delete(name);
   assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /damage/);
   const refused = () => client.stat("missing");
   mock.method(Object.getPrototypeOf(client.snapshots), "list", refused, { times: 1 });
-  const unlisted = await runHere(["close-incident", alarms[4]!.incidentId], { SAFEFILE_ADDRESS: replica.address });
+  const unlisted = await runHere(["close-incident", alarms[4]!.incidentId], env);
   assert.equal(unlisted.code, 0);
-  assert.match(unlisted.stderr, /may hold the damage, and could not be listed/);
+  assert.match(unlisted.stderr, /may hold the damage.*`safefile snapshot list`.*could not be listed here: .*missing/);
   assert.deepEqual(await client.snapshots.list("again"), []);
 });
 

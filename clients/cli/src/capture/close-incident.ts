@@ -1,10 +1,13 @@
 import { SafefileError, SnapshotRole } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { shownName } from "../names.js";
-import { incidentDocument } from "../shown.js";
+import { incidentDocument, timeText } from "../shown.js";
 import { snapshotsAfter } from "./open-alarms.js";
 
 const NAMES_MAX = 5;
+const NO_GOOD_STATE = "the alarm was already closed, or you lack the right to list its snapshot.";
+const ADVICE =
+  "Find them with `safefile snapshot list`. Some may be good, so look into each before you restore or delete it.";
 
 /** `close-incident INCIDENT_ID`. It names the snapshots that `snapshot list` has marked, because their marks end here. */
 export async function closeIncident({ client, output, signal }: CommandContext, incidentId: string): Promise<void> {
@@ -15,9 +18,14 @@ export async function closeIncident({ client, output, signal }: CommandContext, 
   });
   const closed = await client.closeIncident(incidentId, { signal });
   const line = `closed the alarm of ${shownName(closed.path || ".")}; its snapshot ${closed.alarm?.snapshot} is deleted`;
-  if (snapshots instanceof SafefileError) {
+  if (snapshots instanceof SafefileError || !snapshots.some(({ name }) => name === closed.alarm?.snapshot)) {
     await output.result(incidentDocument(closed), line);
-    output.doubt(closed.path, `Later snapshots may hold the damage, and could not be listed: ${snapshots.message}`);
+    const since = timeText(closed.alarm?.snapshotTime) ?? "the good state";
+    const cause = snapshots instanceof SafefileError ? snapshots.message : NO_GOOD_STATE;
+    output.doubt(
+      closed.path,
+      `Snapshots from after ${since} may hold the damage. ${ADVICE} They could not be listed here: ${cause}`,
+    );
     return;
   }
   const names = snapshotsAfter(closed, snapshots)
