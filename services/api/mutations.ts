@@ -1,8 +1,15 @@
 import type { MutationResult } from "#gen/common_pb.js";
 import { drawFor } from "../access/call-memory.js";
 import type { Config } from "../config/config.js";
-import { ContentRejectedError, DrainingError, LockLostError, type SafeOperationError } from "../errors/index.js";
-import type { ClientLocks } from "../locks/client-locks/client-locks.js";
+import {
+  ContentRejectedError,
+  DrainingError,
+  LockEndedError,
+  LockFencedError,
+  LockLostError,
+  type SafeOperationError,
+} from "../errors/index.js";
+import type { ClientLocks, NamedLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { Leases } from "../locks/leases/leases.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
@@ -83,13 +90,13 @@ export class Mutations {
   /** Locks whole trees while `work` lists and changes them. With `validate_only` it locks nothing. */
   async inTrees<T>(
     trees: readonly FilePath[],
-    { validateOnly, lockWaitMs, priority, underLock }: Options,
+    { validateOnly, lockWaitMs, priority, underLock, fencingLocks }: Options,
     { caller, traceId, signal }: CallContext,
     work: (standing: Lease | undefined) => Promise<T>,
   ): Promise<T> {
     this.enter();
     if (validateOnly) return await work(undefined);
-    const lock = underLock && (await this.locks.using(underLock, trees[0] ?? "", caller.identity)).entry;
+    const lock = await this.locks.using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "");
     const request = { waitMs: lockWaitMs, priority, traceId, signal, lock };
     using claim = await leaseTrees(this.leases, trees, request).catch((error: unknown) => {
       throw endedUnder(underLock, error, trees[0]);
@@ -121,12 +128,25 @@ export class Mutations {
     try {
       return await this.carryOut(change, options, context);
     } catch (error) {
+      // The next holder of a lock stops the changes of the last one. Their caller must learn that its lock is lost.
+      if (error instanceof LockFencedError || error instanceof LockLostError)
+        await this.assertLocks(options, context).catch((cause: unknown) => {
+          if (cause instanceof LockEndedError) throw cause;
+        });
       if (!(error instanceof ContentRejectedError) || context.rights.mayRead(error.details.path)) throw error;
       const isKnown = (change.large ?? change).intents.every(
         ({ path, kind }) => path !== error.details.path || KNOWN_CONTENT.has(kind),
       );
       throw isKnown ? error : error.withoutDetails();
     }
+  }
+
+  /** Throws LOCK_LOST unless the caller holds these locks. */
+  assertLocks(
+    locks: Omit<NamedLocks, "identity">,
+    { caller, facts }: Pick<CallContext, "caller" | "facts">,
+  ): Promise<void> {
+    return this.locks.assertLasts({ ...locks, identity: caller.identity }, facts.get("path") ?? "");
   }
 
   private async carryOut(change: Change, options: Options, context: CallContext): Promise<Finished> {
@@ -140,8 +160,7 @@ export class Mutations {
       return this.attempt(change, options, context);
     });
     if (options.validateOnly) {
-      if (options.underLock !== undefined)
-        await this.locks.assertLasts(options.underLock, context.facts.get("path") ?? "", context.caller.identity);
+      await this.assertLocks(options, context);
       await this.checkUnlocked(change, context);
     }
     return assertPublished(finished);

@@ -17,7 +17,7 @@ export class LockEndedError extends LockError {
 export class LockSupersededError extends LockError {
   constructor(details: { lockId: string; path: string }) {
     super(
-      "LOCK_FENCED",
+      "LOCK_LOST",
       "ABORTED",
       `The lock ${details.lockId} ended while a change of ${details.path} was under way: it was released or broken, or another client has locked the path. Nothing was changed; acquire a new lock, read the file again, then repeat the change.`,
       { metadata: { lock_id: details.lockId, path: details.path } },

@@ -23,7 +23,7 @@ export async function jobLease(
 ): Promise<TreeLease> {
   const { lockId, identity, priority } = request;
   const [first = ""] = trees;
-  const lock = lockId && (await clientLocks.using(lockId, first, identity)).entry;
+  const lock = await clientLocks.using({ underLock: lockId, identity }, first);
   const wanted = { waitMs: limits.lockWaitMs, priority, traceId, signal, lock, read, isJob: true as const };
   return await leaseTrees(leases, trees, wanted).catch((error: unknown) => {
     throw endedUnder(lockId, error, first);

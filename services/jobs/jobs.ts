@@ -72,9 +72,15 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /** Starts a job, or returns the one that a call with the same request id started at any replica. */
-  async start(order: Order<Request>, permit: Permit): Promise<Started<Request, Entry>> {
+  async start(
+    order: Order<Request>,
+    permit: Permit,
+    assertNew?: () => Promise<void>,
+  ): Promise<Started<Request, Entry>> {
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
+    // Not for a repeat, which gets its job even if the locks of its caller have ended since.
+    await assertNew?.();
     await this.admit(order.request);
     const { job, isNew } = await this.startAs(key, order, permit);
     return isNew ? { job, status: this.parts.jobs.kind.firstEntry(job).status } : await this.repeated(order, job);

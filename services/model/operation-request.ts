@@ -177,6 +177,8 @@ export interface Operation {
   readonly standing?: Lease | undefined;
   /** The client lock under which the operation acts. */
   readonly underLock?: LeaseId | undefined;
+  /** More client locks that must be in force. The operation does not pass them. */
+  readonly fencingLocks?: readonly LeaseId[] | undefined;
   /** Without these, it makes no new symbolic link. */
   readonly linkRights?: LinkRights | undefined;
   /** A step of a restore, an undo or an import. */

@@ -198,7 +198,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const prefills = new Prefills(volume, batons, heads, config.inlineBytesMax);
-  const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config));
+  const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config), outcomes);
   const prepare = new Prepare(prefills, clientLocks);
   const backup = new Backup(volume, journals, heads, store, index.coverage, config);
   const execute = new Execute(volume, store, config, contents);

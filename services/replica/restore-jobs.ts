@@ -33,7 +33,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     archives,
     submit: (wanted, onBegin) => submit(wanted, onBegin).then(assertPublished),
     claim: (job, tree, signal) => jobLease({ ...engine, limits: config }, job, [tree], signal),
-    checkLock: async ({ lockId, path, identity }) => lockId && (await clientLocks.assertLasts(lockId, path, identity)),
+    checkLock: ({ lockId, path, identity }) => clientLocks.assertLasts({ underLock: lockId, identity }, path),
     rights: jobRights(options, ({ archive, dryRun }: RestoreRequest) => ({
       method: methodOf(archive !== undefined),
       dryRun: dryRun || undefined,

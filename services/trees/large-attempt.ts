@@ -160,11 +160,11 @@ export class LargeAttempt {
 
   private async assertHeld(): Promise<void> {
     const { archive, clientLocks } = this.dependencies;
-    const { id, signal, underLock } = this.operation;
+    const { id, signal } = this.operation;
     this.lookedMs = performance.now();
     signal.throwIfAborted();
     this.lease.assertHeld();
-    if (underLock !== undefined) await clientLocks.assertInForce(underLock, this.path);
+    await clientLocks.assertInForce(this.operation, this.path);
     if (claimOf((await archive.manifests.current()).manifest, id)?.state !== "staging") throw this.fencedError();
   }
 

@@ -210,10 +210,10 @@ export class LargeTransactions {
     read: readonly (FilePath | "")[],
   ): Promise<TreeLease> {
     const { leases, clientLocks } = this.dependencies;
-    const { standing, underLock, identity, priority, traceId, signal } = operation;
+    const { standing, underLock, priority, traceId, signal } = operation;
     if (standing)
       return { lost: standing.lost, assertHeld: () => standing.assertHeld(), [Symbol.dispose]: () => undefined };
-    const lock = underLock && (await clientLocks.using(underLock, trees[0] ?? "", identity)).entry;
+    const lock = await clientLocks.using(operation, trees[0] ?? "");
     const changed = trees.filter((tree) => !read.includes(tree));
     const targets = change.yields ? change.intents.map(targetOf) : changed.map(subtreeTarget);
     return await acrossMove(operation.lockWaitMs, signal, (waitMs) =>

@@ -153,7 +153,7 @@ test("a change whose lock's file is gone is not published, whatever the lock ser
   const [one] = cluster.clients as [SafefileClient];
   const lock = await acquire(one, [exclusive("a")]);
   await rm(path.join(cluster.volume, ".safefile", "locks", lock.lockId));
-  assert.equal(await reasonOf(writeUnder(one, "a", "x", lock.lockId)), "LOCK_FENCED");
+  assert.equal(await reasonOf(writeUnder(one, "a", "x", lock.lockId)), "LOCK_LOST");
   assert.equal(await reasonOf(one.stat("a")), "PATH_NOT_FOUND");
   assert.equal(await reasonOf(renew(one, lock)), "LOCK_LOST");
 });

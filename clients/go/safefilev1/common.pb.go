@@ -1022,11 +1022,15 @@ type MutationOptions struct {
 	// up to 256. Do not put secrets here.
 	Labels map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The id of a lock acquired through LockService. The change is made under that lock and passes it; paths that the
-	// lock does not cover are locked as usual. LOCK_LOST when the lock has ended, LOCK_FENCED when it ended while the
-	// change was under way. Empty means that the service locks by itself.
-	LockId        string `protobuf:"bytes,7,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// lock does not cover are locked as usual. LOCK_LOST when the lock has ended, whatever the path. Empty means that
+	// the service locks by itself.
+	LockId string `protobuf:"bytes,7,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	// More locks of the caller that must still be held, at most 64. LOCK_LOST when one has ended. The change does not
+	// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
+	// these. A replica before version 0.5 ignores them.
+	FencingLockIds []string `protobuf:"bytes,8,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *MutationOptions) Reset() {
@@ -1106,6 +1110,13 @@ func (x *MutationOptions) GetLockId() string {
 		return x.LockId
 	}
 	return ""
+}
+
+func (x *MutationOptions) GetFencingLockIds() []string {
+	if x != nil {
+		return x.FencingLockIds
+	}
+	return nil
 }
 
 // How long one stage took.
@@ -1986,7 +1997,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x04etag\x18\x01 \x01(\tR\x04etag\x12$\n" +
 	"\vif_revision\x18\x02 \x01(\x03H\x00R\n" +
 	"ifRevision\x88\x01\x01B\x0e\n" +
-	"\f_if_revision\"\xfe\x02\n" +
+	"\f_if_revision\"\xa8\x03\n" +
 	"\x0fMutationOptions\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12#\n" +
@@ -1995,7 +2006,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\tlock_wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\blockWait\x12\x1a\n" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12@\n" +
 	"\x06labels\x18\x06 \x03(\v2(.safefile.v1.MutationOptions.LabelsEntryR\x06labels\x12\x17\n" +
-	"\alock_id\x18\a \x01(\tR\x06lockId\x1a9\n" +
+	"\alock_id\x18\a \x01(\tR\x06lockId\x12(\n" +
+	"\x10fencing_lock_ids\x18\b \x03(\tR\x0efencingLockIds\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +

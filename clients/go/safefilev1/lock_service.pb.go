@@ -370,7 +370,8 @@ type HeldTarget struct {
 	Target *LockTarget `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
 	// The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
 	// to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-	// seen. Zero in SHARED mode, and for the lease of an operation.
+	// seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+	// Zero in SHARED mode, and for the lease of an operation.
 	FencingToken  int64 `protobuf:"varint,2,opt,name=fencing_token,json=fencingToken,proto3" json:"fencing_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

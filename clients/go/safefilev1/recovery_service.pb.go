@@ -1549,9 +1549,12 @@ type StartRestoreRequest struct {
 	// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
 	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
 	// ignores it, and waits for the lock.
-	LockId        string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LockId string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StartRestoreRequest) Reset() {
@@ -1739,6 +1742,13 @@ func (x *StartRestoreRequest) GetLockId() string {
 		return x.LockId
 	}
 	return ""
+}
+
+func (x *StartRestoreRequest) GetFencingLockIds() []string {
+	if x != nil {
+		return x.FencingLockIds
+	}
+	return nil
 }
 
 type isStartRestoreRequest_Point interface {
@@ -4537,9 +4547,12 @@ type ImportHeader struct {
 	// As in MutationOptions. Each revision that the job makes gets them.
 	Labels map[string]string `protobuf:"bytes,10,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// As in StartRestoreRequest.
-	LockId        string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	LockId string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
+	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	FencingLockIds []string `protobuf:"bytes,12,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ImportHeader) Reset() {
@@ -4647,6 +4660,13 @@ func (x *ImportHeader) GetLockId() string {
 		return x.LockId
 	}
 	return ""
+}
+
+func (x *ImportHeader) GetFencingLockIds() []string {
+	if x != nil {
+		return x.FencingLockIds
+	}
+	return nil
 }
 
 // A part of an import.
@@ -6034,7 +6054,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xab\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x06\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6060,7 +6080,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
 	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
-	"\alock_id\x18\x13 \x01(\tR\x06lockId\x1a9\n" +
+	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
+	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -6300,7 +6321,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\xe1\x03\n" +
+	"\x04part\"\x8b\x04\n" +
 	"\fImportHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12G\n" +
@@ -6315,7 +6336,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bpriority\x18\t \x01(\x05R\bpriority\x12=\n" +
 	"\x06labels\x18\n" +
 	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x12\x17\n" +
-	"\alock_id\x18\v \x01(\tR\x06lockId\x1a9\n" +
+	"\alock_id\x18\v \x01(\tR\x06lockId\x12(\n" +
+	"\x10fencing_lock_ids\x18\f \x03(\tR\x0efencingLockIds\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x01\n" +

@@ -1228,9 +1228,12 @@ type StartTreeJobRequest struct {
 	// As in MutationOptions.
 	Priority int32 `protobuf:"varint,8,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Stored with the revisions, as in MutationOptions. The job adds "tree-job" with its id, by which an undo selects them.
-	Labels        map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Labels map[string]string `protobuf:"bytes,9,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+	FencingLockIds []string `protobuf:"bytes,10,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StartTreeJobRequest) Reset() {
@@ -1322,6 +1325,13 @@ func (x *StartTreeJobRequest) GetPriority() int32 {
 func (x *StartTreeJobRequest) GetLabels() map[string]string {
 	if x != nil {
 		return x.Labels
+	}
+	return nil
+}
+
+func (x *StartTreeJobRequest) GetFencingLockIds() []string {
+	if x != nil {
+		return x.FencingLockIds
 	}
 	return nil
 }
@@ -2088,7 +2098,7 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x05ready\x18\x01 \x01(\v2\x16.safefile.v1.TreeReadyH\x00R\x05ready\x127\n" +
 	"\bprogress\x18\x02 \x01(\v2\x19.safefile.v1.TreeProgressH\x00R\bprogress\x121\n" +
 	"\x06result\x18\x03 \x01(\v2\x17.safefile.v1.TreeResultH\x00R\x06resultB\a\n" +
-	"\x05event\"\x81\x03\n" +
+	"\x05event\"\xab\x03\n" +
 	"\x13StartTreeJobRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x122\n" +
@@ -2100,7 +2110,9 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x17\n" +
 	"\alock_id\x18\a \x01(\tR\x06lockId\x12\x1a\n" +
 	"\bpriority\x18\b \x01(\x05R\bpriority\x12D\n" +
-	"\x06labels\x18\t \x03(\v2,.safefile.v1.StartTreeJobRequest.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\t \x03(\v2,.safefile.v1.StartTreeJobRequest.LabelsEntryR\x06labels\x12(\n" +
+	"\x10fencing_lock_ids\x18\n" +
+	" \x03(\tR\x0efencingLockIds\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +

@@ -24,12 +24,14 @@ export interface Options {
   readonly precondition: Precondition;
   readonly lockWaitMs: number;
   readonly underLock: LeaseId | undefined;
+  readonly fencingLocks: readonly LeaseId[];
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;
 }
 
 const REQUEST_ID = /^[A-Za-z0-9._:-]{0,128}$/;
 const LOCK_ID = /^[A-Za-z0-9._-]{1,64}$/;
+const FENCING_LOCKS_MAX = 64;
 const LABELS_MAX = 16;
 const LABEL_KEY_MAX = 64;
 const LABEL_VALUE_MAX = 256;
@@ -42,6 +44,7 @@ export function fromOptions(options: v1.MutationOptions | undefined, limits: Con
     precondition: fromPrecondition(options?.precondition, "options.precondition"),
     lockWaitMs: checkLockWait(options?.lockWait, limits, "options.lock_wait"),
     underLock: readLockId(options?.lockId ?? "", "options.lock_id"),
+    fencingLocks: readFencingLocks(options?.fencingLockIds ?? [], "options.fencing_lock_ids"),
     priority: checkPriority(options?.priority ?? 0, "options.priority"),
     labels: checkLabels(options?.labels ?? {}, "options.labels"),
   };
@@ -53,6 +56,11 @@ export function checkLockWait(wait: Duration | undefined, limits: Config, field:
   const isNegative = lockWaitMs < 0 || (wait?.nanos ?? 0) < 0;
   if (isNegative || lockWaitMs > limits.lockWaitMsMax) refuse(field, `must be from 0 to ${limits.lockWaitMsMax} ms`);
   return lockWaitMs;
+}
+
+export function readFencingLocks(lockIds: readonly string[], field: string): LeaseId[] {
+  if (lockIds.length > FENCING_LOCKS_MAX) refuse(field, `may name at most ${FENCING_LOCKS_MAX} locks`);
+  return lockIds.map((lockId) => checkLockId(lockId, field));
 }
 
 /** Checks the form of a lock's id, not whether the lock exists. */

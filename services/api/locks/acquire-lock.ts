@@ -1,4 +1,4 @@
-import { createHash, randomUUID } from "node:crypto";
+import { hash, randomUUID } from "node:crypto";
 import { pathOf } from "../../locks/client-locks/seen.js";
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -25,13 +25,16 @@ export const acquireLock =
     mutations.enter();
     const requestId = given || randomUUID();
     facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
-    const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
-    const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
+    const sorted = targets.map(({ path, scope, mode }) => [path, scope, mode]).sort();
+    const digestWith = (owner: string): string =>
+      hash("sha256", JSON.stringify([sorted, ttlMs, priority, owner, session, Object.entries(labels).sort()]));
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
       clientLocks.acquire(
         {
           ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
-          requestSha256: createHash("sha256").update(essence).digest("hex"),
+          // The default name has a pid, and a program that has restarted must still get its lock back.
+          requestSha256: digestWith(""),
+          formerSha256: digestWith(name),
           identity: caller.identity,
           party: session === "" ? "" : ownedId(caller.identity, session),
         },

@@ -13,6 +13,7 @@ import {
   checkRequestId,
   checkSha256,
   checkVolume,
+  readFencingLocks,
   readLockId,
   refuse,
 } from "../grpc/fields.js";
@@ -47,6 +48,7 @@ async function start(
   const lockId = readLockId(header.lockId, "header.lock_id");
   if (keepOwners && process.geteuid?.() !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);
+  const fencingLocks = readFencingLocks(header.fencingLockIds, "header.fencing_lock_ids");
   mutations.enter();
   const live = path === "" ? undefined : await mutations.files.peekAnyway(path);
   if (live && live.type !== "directory") refuse("header.path", "must be a directory, or not exist");
@@ -82,6 +84,7 @@ async function start(
         groups: caller.groups,
       },
       rights.permit(caller),
+      () => mutations.assertLocks({ fencingLocks }, context),
     );
     context.audit?.starts(view);
     const { job } = view;

@@ -7,18 +7,19 @@ import type { Handler } from "../grpc/services.js";
 
 export const pinRevision =
   ({ mutations, revisions, history, incarnation }: ApiDependencies): Handler<"pinRevision"> =>
-  async (request, { caller, traceId, rights, audit }) => {
+  async (request, { caller, traceId, rights, audit, facts }) => {
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);
     const path = canonicalPath(request.path);
-    const { requestId, validateOnly, precondition, underLock, priority, labels } = fromOptions(
+    const { requestId, validateOnly, precondition, underLock, fencingLocks, priority, labels } = fromOptions(
       request.options,
       mutations.limits,
     );
     if (isConditional(precondition) || underLock || priority || Object.keys(labels).length > 0)
-      refuse("options", "may have only request_id, validate_only and lock_wait");
+      refuse("options", "may have only request_id, validate_only, lock_wait and fencing_lock_ids");
     const number = checkPosition(request.revision, "revision");
     if (number === 0) refuse("revision", "must name a revision, from 1");
+    await mutations.assertLocks({ fencingLocks }, { caller, facts });
     const info = await revisions.find(path, number);
     const isOwn = (other: string): boolean => rights.mayPin(other);
     const hasChanged = !validateOnly && (await history.pin(path, number, request.pinned, rights.permit(caller), isOwn));

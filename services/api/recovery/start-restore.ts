@@ -21,6 +21,7 @@ import {
   checkPriority,
   checkRequestId,
   checkVolume,
+  readFencingLocks,
   readLockId,
   refuse,
 } from "../grpc/fields.js";
@@ -51,16 +52,23 @@ export const startRestore =
         ? await readPlan(sent, sent.point.value, restores, context)
         : { shown: sent, read: await readRestore(sent, { restores, history }, context) };
     const request = { ...read, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
+    const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // Also for a dry run: its job is stored, and any replica may take it over.
     await admitNames(history, [request.path, request.target], context.signal);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     context.signal.throwIfAborted();
-    const asked = toJson(StartRestoreRequestSchema, { ...shown, volume: mutations.volumeName, lockId: "" });
+    const asked = toJson(StartRestoreRequestSchema, {
+      ...shown,
+      volume: mutations.volumeName,
+      lockId: "",
+      fencingLockIds: [],
+    });
     const view = await restores.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
+      () => mutations.assertLocks({ fencingLocks }, context),
     );
     context.audit?.starts(view);
     const { job } = view;

@@ -29,7 +29,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) context.audit?.repeats();
     if (earlier) return yield { snapshot: toSnapshot(earlier, context.rights), replayed: true };
-    if (underLock) await dependencies.clientLocks.assertLasts(underLock, wish.path, wish.identity);
+    await dependencies.clientLocks.assertLasts({ underLock, identity: wish.identity }, wish.path);
     await admitNames(history, [wish.path], context.signal);
     const run = new SnapshotRun(dependencies, wish, permit);
     const { progress, leftOut } = run;

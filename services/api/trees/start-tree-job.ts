@@ -10,6 +10,7 @@ import {
   checkPriority,
   checkRequestId,
   checkVolume,
+  readFencingLocks,
   readLockId,
   refuse,
 } from "../grpc/fields.js";
@@ -18,7 +19,7 @@ import { toTreeJob } from "./messages.js";
 
 export const startTreeJob =
   ({ mutations, treeJobs, history }: ApiDependencies): Handler<"startTreeJob"> =>
-  async (sent, { caller, traceId, rights, signal, audit }) => {
+  async (sent, { caller, traceId, rights, signal, audit, facts }) => {
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
     const asked = {
@@ -27,6 +28,7 @@ export const startTreeJob =
       labels: checkLabels(sent.labels, "labels"),
     };
     const request = { ...asked, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
+    const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
     mutations.enter();
     await admitNames(history, [request.path, request.target], signal);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
@@ -34,6 +36,7 @@ export const startTreeJob =
     const view = await treeJobs.start(
       { request, asked, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
+      () => mutations.assertLocks({ fencingLocks }, { caller, facts }),
     );
     audit?.starts(view);
     return { job: toTreeJob(mutations.volumeName, view, rights) };

@@ -2,12 +2,14 @@ import { ulid } from "ulid";
 import { type Permit, Shares } from "../../access/shares.js";
 import { CallerLimitError, LockEndedError, LockSupersededError, RequestIdReusedError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
+import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import { Tally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { type LockRow, textOf } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
+import type { OuterLock } from "../leases/tree-lease.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
 import { askAll, everyone, look, pathOf, releaseAll } from "./seen.js";
@@ -25,6 +27,8 @@ export interface ClientLockRequest {
   readonly identity: string;
   /** Digest of the whole request, in hex. It shows when a client uses a request id again for something else. */
   readonly requestSha256: string;
+  /** The digest by the rule of versions before 0.5, which covers the name. */
+  readonly formerSha256?: string;
   readonly name: string;
   /** The client session to which the lock belongs (see `Owner.party`); empty for a lock by itself. */
   readonly party: string;
@@ -32,6 +36,14 @@ export interface ClientLockRequest {
   readonly traceId: string;
   readonly signal: AbortSignal;
 }
+
+/** The client locks that a change names. */
+export type NamedLocks = Pick<Operation, "underLock" | "fencingLocks" | "identity">;
+
+const idsOf = ({ underLock, fencingLocks = [] }: NamedLocks): readonly LeaseId[] =>
+  underLock === undefined ? fencingLocks : [underLock, ...fencingLocks];
+
+export const namesLocks = (named: NamedLocks): boolean => idsOf(named).length > 0;
 
 export interface HeldLock {
   readonly record: LockRecord;
@@ -114,7 +126,7 @@ export class ClientLocks {
     await this.records.remove(over);
     hold.assertHeld();
     const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
-    const { tokens } = await this.fence.raise(exclusive);
+    const { tokens } = await this.fence.raiseTogether(exclusive);
     const rising = tokens[Symbol.iterator]();
     const record = {
       entry,
@@ -137,7 +149,17 @@ export class ClientLocks {
   /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */
   private async prolong({ entry }: LockRecord, ttlMs: number): Promise<boolean> {
     const replies = await askAll(this.quorum, pathOf(entry.targets), "renew", entry.id, ttlMs);
-    return replies.filter(([result]) => result === 1).length >= this.quorum.majority;
+    const holders = replies.filter(([result]) => result === 1).length;
+    if (holders < this.quorum.majority) return false;
+    if (holders < replies.length) await this.replicate(entry, ttlMs);
+    return true;
+  }
+
+  /** Puts a lock on servers that were away when it was granted, so that it outlasts the failure of another one. */
+  private async replicate(entry: LockRecord["entry"], ttlMs: number): Promise<void> {
+    await askAll(this.quorum, pathOf(entry.targets), "install", entry.id, textOf(entry), ttlMs);
+    // A release removes the file first. So it either follows this `install`, or shows here.
+    if (!(await this.records.isThere(entry.id))) await releaseAll(this.quorum, entry, "ends");
   }
 
   /** Finds the lock that an earlier call with this request id got, if it is still held. */
@@ -148,7 +170,7 @@ export class ClientLocks {
       if (!isSameRequest(record, wanted)) continue;
       const lock = await this.find(record.entry.id);
       if (!lock) continue;
-      if (record.requestSha256 === requestSha256) return lock;
+      if ([requestSha256, wanted.formerSha256].includes(record.requestSha256)) return lock;
       throw new RequestIdReusedError({ requestId, operationId: record.entry.id, field: "request_id" });
     }
     return undefined;
@@ -206,25 +228,34 @@ export class ClientLocks {
     return removed.length > 0 ? line : undefined;
   }
 
-  /** Throws LOCK_LOST unless the lock is held at this moment. */
-  async assertLasts(id: LeaseId, path: string, identity: string): Promise<void> {
-    if ((await this.find(id))?.record.identity !== identity) throw new LockEndedError({ lockId: id, path });
-  }
-
-  /** Returns the lock under which an operation is about to act. Throws LOCK_LOST when it is known to have ended. */
-  async using(id: LeaseId, path: string, identity: string): Promise<LockRecord> {
-    const record = await this.records.recordOf(id);
-    if (record?.identity !== identity) throw new LockEndedError({ lockId: id, path });
-    return record;
+  /** Throws LOCK_LOST unless all of the locks are held at this moment. */
+  async assertLasts(named: NamedLocks, path: string): Promise<void> {
+    for (const lockId of idsOf(named))
+      if ((await this.find(lockId))?.record.identity !== named.identity) throw new LockEndedError({ lockId, path });
   }
 
   /**
-   * Throws LOCK_FENCED when the lock has ended or another lock has taken its place. Must be called after the batons
-   * were taken. The other lock removes this one's file before it raises the batons, so either this check finds no file,
-   * or the operation is resolved (I3).
+   * Returns the lock to whose party the lease of a change belongs. Throws LOCK_LOST when one of its locks is known to
+   * have ended. The lock servers check `underLock` when they grant the lease.
    */
-  async assertInForce(id: LeaseId, path: string): Promise<void> {
-    if (!(await this.records.isThere(id))) throw new LockSupersededError({ lockId: id, path });
+  async using(named: NamedLocks, path: string): Promise<OuterLock | undefined> {
+    const [lockId] = idsOf(named);
+    if (lockId === undefined) return undefined;
+    const { identity, fencingLocks, underLock = "" } = named;
+    await this.assertLasts({ identity, fencingLocks }, path);
+    const record = await this.records.recordOf(lockId);
+    if (record?.identity !== identity) throw new LockEndedError({ lockId, path });
+    return { id: underLock, owner: record.entry.owner };
+  }
+
+  /**
+   * Throws LOCK_LOST when one of the locks has ended or another lock has taken its place. Must be called after the
+   * batons were taken. The other lock removes this one's file before its holder takes any baton, so either this check
+   * finds no file, or that holder resolves the operation before it changes the same path (I3).
+   */
+  async assertInForce(named: NamedLocks, path: string): Promise<void> {
+    for (const lockId of idsOf(named))
+      if (!(await this.records.isThere(lockId))) throw new LockSupersededError({ lockId, path });
   }
 
   /** Throws unless one more lock fits, beside those that the caller's `waiting` requests may get. */

@@ -13,7 +13,11 @@ export const pathOf = (targets: readonly Target[]): string => targets[0]?.path |
 
 /** Throws LOCK_UNAVAILABLE when no majority answers. */
 async function answersOf<T>(quorum: Quorum, path: string, ask: (server: LockServer) => Promise<T>): Promise<T[]> {
-  const answers = await Promise.allSettled(quorum.servers.map(ask));
+  const asked = quorum.servers.map(ask);
+  for (const answer of asked) answer.catch(() => undefined);
+  // A server that is known to be silent would cost each call a timeout.
+  const connected = asked.filter((_, at) => quorum.servers[at]?.isConnected);
+  const answers = await Promise.allSettled(connected.length >= quorum.majority ? connected : asked);
   const replies = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
   if (replies.length >= quorum.majority) return replies;
   const failure = answers.find((answer) => answer.status === "rejected");

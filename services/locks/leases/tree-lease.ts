@@ -4,6 +4,12 @@ import type { LockEntry } from "./entry.js";
 import type { Leases } from "./leases.js";
 import { subtreeTarget, type Target } from "./target.js";
 
+/** The client lock of a caller that asks for a lease. `id` is empty where the lease does not pass that lock. */
+export interface OuterLock {
+  readonly id: LockEntry["under"];
+  readonly owner: LockEntry["owner"];
+}
+
 export interface TreeLeaseRequest {
   readonly waitMs: number;
   readonly priority: number;
@@ -13,7 +19,7 @@ export interface TreeLeaseRequest {
   readonly read?: readonly (FilePath | "")[];
   readonly isJob?: true;
   /** The client's lock under which the trees are changed. It does not block the lease, and must last. */
-  readonly lock?: Pick<LockEntry, "id" | "owner"> | undefined;
+  readonly lock?: OuterLock | undefined;
 }
 
 /** A lease on whole trees for a caller that changes them by several operations. Disposing of it gives it back. */

@@ -35,15 +35,27 @@ export class Fence {
     private readonly hintOf: (path: FilePath) => ReturnType<Hint>,
   ) {}
 
+  /**
+   * Raises all paths to one epoch. A holder then has a higher token than each earlier holder of any of its paths,
+   * whichever path each of them reads it from.
+   */
+  async raiseTogether(paths: readonly (FilePath | "")[]): Promise<Pick<Raised, "tokens">> {
+    const { tokens } = await this.raise(paths);
+    const highest = Math.max(...tokens);
+    const lower = paths.filter((_, at) => tokens[at] !== highest);
+    if (lower.length > 0) await this.raise(lower, highest - 1);
+    return { tokens: tokens.map(() => highest) };
+  }
+
   /** Raises the epoch of each path. All are durable when it returns, so no token is given twice, whatever fails. */
-  async raise(paths: readonly (FilePath | "")[]): Promise<Raised> {
+  async raise(paths: readonly (FilePath | "")[], aboveEpoch = 0): Promise<Raised> {
     using _pass = await this.batons.gate.enter();
     const { barrier } = this.batons.cold;
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
-    for (const path of paths) raised.push(await this.raiseOne(path as FilePath, stopped));
+    for (const path of paths) raised.push(await this.raiseOne(path as FilePath, aboveEpoch, stopped));
     // The upgrade does not wait for a replica that was declared dead, and the old batons say nothing after it.
-    if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths);
+    if (raised[0] && !(await this.batons.counts(raised[0]))) return await this.raise(paths, aboveEpoch);
     const directories = new Set<string>();
     for (const baton of raised) {
       if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));
@@ -70,9 +82,10 @@ export class Fence {
     return await this.resolver.resolve(operation, path);
   }
 
-  private raiseOne(path: FilePath, stopped: Map<OperationId, Resolution>): Promise<Baton> {
+  private raiseOne(path: FilePath, aboveEpoch: number, stopped: Map<OperationId, Resolution>): Promise<Baton> {
     return this.takeover.take(path, {
       hint: () => this.hintOf(path),
+      aboveEpoch,
       maker: this.nextOperation,
       // The baton stays finished, so the path is free. An earlier operation expects the old epoch, and its
       // compare-and-swap fails.

@@ -10,6 +10,8 @@ const ATTEMPTS_MAX = 1000;
 export interface Taker {
   /** What is known of the path beside its baton, so that a lost one is noticed. */
   readonly hint: Hint;
+  /** An epoch that the new one must exceed. */
+  readonly aboveEpoch?: number;
   /** Names the file from which a first baton is made. */
   maker(): OperationId;
   /** The new owner, given the path's last committed operation. */
@@ -28,18 +30,19 @@ export class Takeover {
   ) {}
 
   async take(path: FilePath, taker: Taker): Promise<Baton> {
+    const { aboveEpoch = 0 } = taker;
     let own: Baton | undefined;
     const claim = async (seen: Baton) => {
       if (isWaiting(seen)) {
         await this.resolver.finish(seen.last, path);
         await this.resolver.syncPublished();
-        return { owner: taker.ownerAfter(seen.last), last: seen.last };
+        return { owner: taker.ownerAfter(seen.last), last: seen.last, aboveEpoch };
       }
       if (isRedo(seen.owner) && !isFinished(seen)) await this.redo(path);
       else if (await taker.meet(seen)) own = seen;
       else {
         const last = await this.resolver.lastAfter(seen, path);
-        return { owner: taker.ownerAfter(last), last };
+        return { owner: taker.ownerAfter(last), last, aboveEpoch };
       }
       return undefined;
     };

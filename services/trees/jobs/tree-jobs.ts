@@ -18,7 +18,7 @@ export class TreeJobs extends Jobs<TreeJobRequest, TreeJobEntry> {
   protected override async admit(request: TreeJobRequest): Promise<void> {
     const { volume, clientLocks } = this.dependencies;
     const { lockId, path, identity, merge = false } = request;
-    if (lockId) await clientLocks.assertLasts(lockId, path, identity);
+    await clientLocks.assertLasts({ underLock: lockId, identity }, path);
     await topOf(volume, request, merge);
   }
 }

@@ -76,9 +76,10 @@ export class Grouping {
    * A change with a precondition is none: of those that queue for one revision, only the first can succeed. Nor is one
    * under a client's lock, whose holder has its own queue.
    */
-  private mayShare({ intents, checks, isAlone, under, underLock, standing }: Operation): boolean {
+  private mayShare({ intents, checks, isAlone, under, underLock, fencingLocks, standing }: Operation): boolean {
     const [intent] = intents;
-    if (!intent || intents.length + checks.length > 1 || isAlone || under || underLock || standing) return false;
+    if (!intent || intents.length + checks.length > 1 || isAlone || under || standing) return false;
+    if (underLock || fencingLocks?.length) return false;
     const { source, kind, precondition, mtimeNs, xattrs, owner } = intent;
     if (source?.from !== "bytes" && source?.from !== "append") return false;
     const isPlain = (kind === "WRITE" || kind === "APPEND") && mtimeNs === undefined && !xattrs && !owner;

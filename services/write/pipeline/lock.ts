@@ -1,12 +1,14 @@
+import { LockEndedError } from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
 import type { Index, Known } from "../../index/redis/index.js";
-import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import { endedUnder } from "../../locks/client-locks/ended.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import { pathTarget, subtreeTarget, type Target } from "../../locks/leases/target.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isShortLived, type Lease, type Operation } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
+import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
 import { Rider } from "./group.js";
@@ -23,6 +25,7 @@ export class Lock {
     private readonly begin: (operation: Operation) => Attempt,
     private readonly clientLocks: ClientLocks,
     private readonly grouping: Grouping,
+    private readonly outcomes: Pick<Outcomes, "find">,
   ) {}
 
   /** For an operation that is in no group. */
@@ -33,7 +36,21 @@ export class Lock {
   /** A change that waits may join a group instead, as a rider or as its carrier. */
   runOrJoin(plan: Plan): Promise<LockedOperation | Rider> {
     // The wait for the index holds no lease, which could not be renewed meanwhile.
-    return acrossMove(plan.operation.lockWaitMs, plan.operation.signal, (waitMs) => this.attempt(plan, waitMs));
+    const { operation } = plan;
+    const locking = acrossMove(operation.lockWaitMs, operation.signal, (waitMs) => this.attempt(plan, waitMs));
+    return namesLocks(operation) ? locking.catch((error: unknown) => this.replayWithoutLock(plan, error)) : locking;
+  }
+
+  /** A request that committed before its client lock ended still gets that outcome (I5). The replay needs no lease. */
+  private async replayWithoutLock(plan: Plan, error: unknown): Promise<LockedOperation> {
+    const { operation } = plan;
+    const path = operation.intents[0]?.path;
+    if (!(error instanceof LockEndedError) || !operation.isRepeatable || !path) throw error;
+    const earlier = (await this.outcomes.find(operation, path))?.operation;
+    if (!earlier) throw error;
+    const lease = borrowed({ lost: new AbortController().signal, assertHeld: () => undefined });
+    const known = Promise.resolve({ earlier, heads: new Map() });
+    return new LockedOperation(plan, lease, this.begin(operation), known, true, undefined);
   }
 
   private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation | Rider> {
@@ -65,12 +82,11 @@ export class Lock {
   private async acquire(operation: Operation, waitMs: number, onAsking: () => void): Promise<OperationLease> {
     const path = operation.intents[0]?.path ?? "";
     const { underLock } = operation;
-    const lock =
-      underLock === undefined ? undefined : await this.clientLocks.using(underLock, path, operation.identity);
+    const lock = namesLocks(operation) ? await this.clientLocks.using(operation, path) : undefined;
     const owner = {
       // The client lock stays held while the operation waits. As one party, both can be found in a deadlock cycle.
-      party: lock?.entry.owner.party ?? "",
-      name: lock?.entry.owner.name ?? "",
+      party: lock?.owner.party ?? "",
+      name: lock?.owner.name ?? "",
       operation: operation.id,
       traceId: operation.traceId,
       spanId: operation.spanId ?? "",

@@ -1,4 +1,4 @@
-import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
@@ -39,7 +39,7 @@ export class Prepare {
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
     // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
     if (locked.isRepeated) return { paths: [], areLooksProven: false };
-    const { underLock, intents, checks } = operation;
+    const { intents, checks } = operation;
     const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
     // The stage `backup` reports a failure of the index.
     const indexed = (path: FilePath) =>
@@ -58,8 +58,8 @@ export class Prepare {
     // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
     // operation, before it can publish (I3).
     locked.assertHeld();
-    if (underLock !== undefined)
-      await this.clientLocks.assertInForce(underLock, intents[0]?.path ?? checks[0]?.path ?? "");
+    if (namesLocks(operation))
+      await this.clientLocks.assertInForce(operation, intents[0]?.path ?? checks[0]?.path ?? "");
     const paths = intents.map((_, part): PreparedPath => {
       const [handle, look] = [files[part], looks[part]];
       const prefill = look && takesPrefill(look) ? prefills[part] : undefined;

@@ -241,7 +241,7 @@ class Precondition(_message.Message):
     def __init__(self, etag: _Optional[str] = ..., if_revision: _Optional[int] = ...) -> None: ...
 
 class MutationOptions(_message.Message):
-    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id")
+    __slots__ = ("request_id", "validate_only", "precondition", "lock_wait", "priority", "labels", "lock_id", "fencing_lock_ids")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -256,6 +256,7 @@ class MutationOptions(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
+    FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     validate_only: bool
     precondition: Precondition
@@ -263,7 +264,8 @@ class MutationOptions(_message.Message):
     priority: int
     labels: _containers.ScalarMap[str, str]
     lock_id: str
-    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ...) -> None: ...
+    fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, request_id: _Optional[str] = ..., validate_only: _Optional[bool] = ..., precondition: _Optional[_Union[Precondition, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StageTiming(_message.Message):
     __slots__ = ("stage", "duration")

@@ -178,7 +178,7 @@ class ChangeTreeResponse(_message.Message):
     def __init__(self, ready: _Optional[_Union[TreeReady, _Mapping]] = ..., progress: _Optional[_Union[TreeProgress, _Mapping]] = ..., result: _Optional[_Union[TreeResult, _Mapping]] = ...) -> None: ...
 
 class StartTreeJobRequest(_message.Message):
-    __slots__ = ("volume", "path", "action", "target_path", "merge", "request_id", "lock_id", "priority", "labels")
+    __slots__ = ("volume", "path", "action", "target_path", "merge", "request_id", "lock_id", "priority", "labels", "fencing_lock_ids")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -195,6 +195,7 @@ class StartTreeJobRequest(_message.Message):
     LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
+    FENCING_LOCK_IDS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     action: TreeJobAction
@@ -204,7 +205,8 @@ class StartTreeJobRequest(_message.Message):
     lock_id: str
     priority: int
     labels: _containers.ScalarMap[str, str]
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[TreeJobAction, str]] = ..., target_path: _Optional[str] = ..., merge: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    fencing_lock_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[TreeJobAction, str]] = ..., target_path: _Optional[str] = ..., merge: _Optional[bool] = ..., request_id: _Optional[str] = ..., lock_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StartTreeJobResponse(_message.Message):
     __slots__ = ("job",)

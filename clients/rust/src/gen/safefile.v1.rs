@@ -199,10 +199,15 @@ pub struct MutationOptions {
     #[prost(map="string, string", tag="6")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
     /// The id of a lock acquired through LockService. The change is made under that lock and passes it; paths that the
-    /// lock does not cover are locked as usual. LOCK_LOST when the lock has ended, LOCK_FENCED when it ended while the
-    /// change was under way. Empty means that the service locks by itself.
+    /// lock does not cover are locked as usual. LOCK_LOST when the lock has ended, whatever the path. Empty means that
+    /// the service locks by itself.
     #[prost(string, tag="7")]
     pub lock_id: ::prost::alloc::string::String,
+    /// More locks of the caller that must still be held, at most 64. LOCK_LOST when one has ended. The change does not
+    /// pass them. While it waits, deadlock detection counts it to the session of `lock_id`, or else to that of the first of
+    /// these. A replica before version 0.5 ignores them.
+    #[prost(string, repeated, tag="8")]
+    pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// How long one stage took.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3388,7 +3393,8 @@ pub struct HeldTarget {
     pub target: ::core::option::Option<LockTarget>,
     /// The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
     /// to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-    /// seen. Zero in SHARED mode, and for the lease of an operation.
+    /// seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+    /// Zero in SHARED mode, and for the lease of an operation.
     #[prost(int64, tag="2")]
     pub fencing_token: i64,
 }
@@ -4167,6 +4173,10 @@ pub struct StartRestoreRequest {
     /// ignores it, and waits for the lock.
     #[prost(string, tag="19")]
     pub lock_id: ::prost::alloc::string::String,
+    /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    #[prost(string, repeated, tag="21")]
+    pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
     #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20")]
     pub point: ::core::option::Option<start_restore_request::Point>,
@@ -4894,6 +4904,10 @@ pub struct ImportHeader {
     /// As in StartRestoreRequest.
     #[prost(string, tag="11")]
     pub lock_id: ::prost::alloc::string::String,
+    /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    #[prost(string, repeated, tag="12")]
+    pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A part of an import.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5895,6 +5909,10 @@ pub struct StartTreeJobRequest {
     /// Stored with the revisions, as in MutationOptions. The job adds "tree-job" with its id, by which an undo selects them.
     #[prost(map="string, string", tag="9")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    /// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
+    /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
+    #[prost(string, repeated, tag="10")]
+    pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The job that was started.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -119,7 +119,8 @@ export type HeldTarget = Message<"safefile.v1.HeldTarget"> & {
   /**
    * The fencing token: a number that grows with every exclusive holder of the path, and that the volume keeps. Give it
    * to other systems that you change under the lock, and let them refuse a lower token than the highest that they have
-   * seen. Zero in SHARED mode, and for the lease of an operation.
+   * seen. All exclusive paths of a lock get the same token, except from a replica before version 0.5.
+   * Zero in SHARED mode, and for the lease of an operation.
    *
    * @generated from field: int64 fencing_token = 2;
    */
