@@ -36,6 +36,8 @@ const stepSchema = z.union([
   z.strictObject({
     wire: z.strictObject({
       on: z.string(),
+      /** Only the calls at this replica. */
+      at: z.enum(["a", "b"]).optional(),
       /** How many calls there were. */
       calls: z.number().optional(),
       callsAtLeast: z.number().optional(),
@@ -54,6 +56,8 @@ const stepSchema = z.union([
   }),
   /** Breaks all connections of this replica. */
   z.strictObject({ break: z.enum(["a", "b"]) }),
+  /** Lets no byte pass to or from this replica. Its connections stay open, and it accepts new ones. */
+  z.strictObject({ freeze: z.enum(["a", "b"]) }),
   /** Makes this replica unreachable. */
   z.strictObject({ leave: z.enum(["a", "b"]) }),
   /** Waits until the proxies have seen this many calls of this RPC. */

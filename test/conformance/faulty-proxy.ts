@@ -109,6 +109,10 @@ export class FaultyProxy {
     this.#relay.breakAll();
   }
 
+  freeze(): void {
+    this.#relay.freeze();
+  }
+
   /** Makes the replica unreachable through this proxy. */
   leave(): Promise<void> {
     return this.#relay.stop();

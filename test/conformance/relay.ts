@@ -5,6 +5,7 @@ export class Relay {
   readonly #sockets = new Set<Socket>();
   readonly #server: Server;
   #port = 0;
+  #isFrozen = false;
 
   constructor(private readonly target: () => number) {
     this.#server = createServer((client) => {
@@ -21,6 +22,7 @@ export class Relay {
           other.destroy();
         });
       }
+      if (this.#isFrozen) return;
       client.pipe(upstream);
       upstream.pipe(client);
     });
@@ -41,8 +43,15 @@ export class Relay {
     return this.#port;
   }
 
+  /** Passes no more bytes, and closes nothing, until `breakAll`. */
+  freeze(): void {
+    this.#isFrozen = true;
+    for (const socket of this.#sockets) socket.unpipe();
+  }
+
   /** Resets every connection. New ones are accepted. */
   breakAll(): void {
+    this.#isFrozen = false;
     for (const socket of this.#sockets) {
       // Node cannot reset a socket that is shutting down. It never closes that one, and the process spins at its exit.
       if (socket.writableEnded) socket.destroy();

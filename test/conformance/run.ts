@@ -125,6 +125,7 @@ class Run {
     if ("fault" in step) return this.#proxies[step.at].misbehave(step.fault as Fault);
     if ("behave" in step) return this.#proxies[step.behave].behave();
     if ("break" in step) return this.#proxies[step.break].breakConnections();
+    if ("freeze" in step) return this.#proxies[step.freeze].freeze();
     if ("leave" in step) return await this.#proxies[step.leave].leave();
     if ("wire" in step) return this.#wire(step.wire);
     if ("until" in step) return await this.#until(step.until);
@@ -199,7 +200,7 @@ class Run {
   }
 
   #wire(expected: Extract<Step, { wire: unknown }>["wire"]): void {
-    const seen = this.#seen(expected.on);
+    const seen = this.#seen(expected.on, expected.at);
     const sum = (field: "bytes" | "messages") => seen.reduce((total, one) => total + one[field], 0);
     const ids = new Set(seen.map(({ requestId }) => requestId));
     const pauses = seen.slice(1).map((one, place) => one.startMs - (seen[place]!.endMs ?? seen[place]!.startMs));
@@ -231,8 +232,10 @@ class Run {
     }
   }
 
-  #seen(method: string): Seen[] {
-    const all = this.#both.flatMap(({ seen }) => seen).filter((one) => one.method === method);
+  #seen(method: string, at?: "a" | "b"): Seen[] {
+    const all = (at ? [this.#proxies[at]] : this.#both)
+      .flatMap(({ seen }) => seen)
+      .filter((one) => one.method === method);
     return all.sort((one, other) => one.startMs - other.startMs);
   }
 

@@ -48,7 +48,7 @@ export interface ChangeOptions extends CallOptions, Condition {
   readonly priority?: number;
   /**
    * The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. Default:
-   * that of the `locks.withLock` around the call, if it covers a path of the change.
+   * that of the `locks.withLock` around the call.
    */
   readonly lockId?: string;
   /** Stored with the revision, and readable by everyone who reads it: put no secrets here. */
@@ -56,7 +56,7 @@ export interface ChangeOptions extends CallOptions, Condition {
 }
 
 /** Options in the form that requests have. The request id is chosen here, so all attempts of a call share it. */
-export function mutationOptions(options: ChangeOptions): MutationOptions {
+export function mutationOptions(options: ChangeOptions & { readonly fencingLockIds?: string[] }): MutationOptions {
   checkDryRun(options, "validateOnly");
   return create(MutationOptionsSchema, {
     requestId: guard("request_id", options.requestId) ?? newRequestId(),
@@ -64,6 +64,7 @@ export function mutationOptions(options: ChangeOptions): MutationOptions {
     priority: options.priority ?? 0,
     labels: { ...options.labels },
     lockId: guard("lock_id", options.lockId) ?? "",
+    fencingLockIds: options.fencingLockIds ?? [],
     ...(options.lockWaitMs === undefined ? {} : { lockWait: durationFromMs(options.lockWaitMs) }),
     ...conditionOf("precondition", options),
   });

@@ -67,11 +67,11 @@ export abstract class ChangeCalls extends HistoryCalls {
     const size = options.sizeBytes ?? (isWhole ? source.length : undefined);
     const sha256 = options.sha256 ?? (isWhole ? createHash("sha256").update(source).digest() : undefined);
     const { channel, volume, chunkBytes, idleMsMax, answerMsMax } = this.calling(options);
-    return channel.locks.under({ volume, paths: [path] }, options, (lockId) => {
+    return channel.locks.under({ volume, paths: [path] }, options, (fencing) => {
       const header = {
         volume,
         path,
-        options: mutationOptions({ ...options, lockId }),
+        options: mutationOptions({ ...options, ...fencing }),
         ...(options.mode === undefined ? {} : { mode: options.mode }),
         ...updateTimeOf(options.modifiedTime),
         ...(size === undefined ? {} : { sizeBytes: BigInt(size) }),

@@ -83,7 +83,9 @@ export async function changeTree(
     step.action === "move" || step.action === "copy" ? [step.path, step.target] : step.path,
   );
   const { channel, volume } = settings;
-  return channel.locks.under({ volume, paths }, options, (lockId) => send(given, { ...options, lockId }, settings));
+  return channel.locks.under({ volume, paths }, options, (fencing) =>
+    send(given, { ...options, ...fencing }, settings),
+  );
 }
 
 async function send(

@@ -14,6 +14,7 @@ import {
 import * as grpc from "@grpc/grpc-js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
+import { type AnyCall, Failover } from "./failover.js";
 import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
@@ -52,19 +53,19 @@ const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN"
 export class Channel {
   readonly idleMsMax: number;
   readonly locks = new OwnLocks();
-  readonly #client: grpc.Client;
+  readonly #failover: Failover;
   readonly #retry: RetryPolicy;
   readonly #token: Token | undefined;
   /** The options of every call, with the token if there is one. */
   readonly #options: grpc.CallOptions;
   #isClosed = false;
 
-  constructor({ address, isDirect, credentials, serverName, token, receiveBytes, retry, idleMsMax }: ChannelOptions) {
+  constructor({ isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint }: ChannelOptions) {
     this.idleMsMax = idleMsMax;
     this.#retry = retry;
     this.#token = token;
     this.#options = token === undefined ? {} : { credentials: token.credentials };
-    this.#client = new grpc.Client(address, credentials, {
+    this.#failover = new Failover(endpoint, {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc-node.flow_control_window": receiveBytes,
       "grpc.keepalive_time_ms": KEEPALIVE_MS,
@@ -86,17 +87,26 @@ export class Channel {
 
   close(): void {
     this.#isClosed = true;
-    this.#client.close();
+    this.#failover.close();
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** The connection for one more call. A repeat may come after `close`; grpc-js would then throw an untyped error. */
-  #connection(): grpc.Client {
+  /** Begins one more call. A repeat may come after `close`; grpc-js would then throw an untyped error. */
+  #begin<O extends DescMessage, C extends AnyCall>(
+    output: O,
+    begin: (client: grpc.Client, decode: (bytes: Buffer) => MessageShape<O>) => C,
+  ): C {
     if (this.#isClosed) throw closed(undefined);
-    return this.#client;
+    return this.#failover.call((client, heard) => {
+      const decode = (bytes: Buffer): MessageShape<O> => {
+        heard();
+        return fromBinary(output, bytes);
+      };
+      return withoutStack(() => begin(client, decode));
+    });
   }
 
   /** Makes a unary call, and repeats it while the service is UNAVAILABLE. */
@@ -131,19 +141,18 @@ export class Channel {
 
   /** Counts the attempts of a call that does not go through `unary`. */
   retry(): Retry {
-    return new Retry(this.#retry, this.#token);
+    return new Retry(this.#retry, this.#token, this.#failover);
   }
 
   serverStream<I extends DescMessage, O extends DescMessage>(
     method: DescMethodServerStreaming<I, O>,
     request: MessageInitShape<I>,
   ): grpc.ClientReadableStream<MessageShape<O>> {
-    const client = this.#connection();
-    return withoutStack(() =>
+    return this.#begin(method.output, (client, decode) =>
       client.makeServerStreamRequest(
         pathOf(method),
         (message: MessageShape<I>) => view(toBinary(method.input, message)),
-        (bytes) => fromBinary(method.output, bytes),
+        decode,
         create(method.input, request),
         traced(),
         this.#options,
@@ -159,16 +168,18 @@ export class Channel {
     encode: (frame: F) => Buffer,
   ): { readonly call: grpc.ClientWritableStream<F>; readonly response: Promise<MessageShape<O>> } {
     const { promise: response, resolve, reject } = deferred<MessageShape<O>>();
-    const call = this.#connection().makeClientStreamRequest(
-      pathOf(method),
-      encode,
-      (bytes) => fromBinary(method.output, bytes),
-      traced(),
-      this.#options,
-      (error: grpc.ServiceError | null, message?: MessageShape<O>) => {
-        if (error !== null) reject(error);
-        else resolve(message!);
-      },
+    const call = this.#begin(method.output, (client, decode) =>
+      client.makeClientStreamRequest(
+        pathOf(method),
+        encode,
+        decode,
+        traced(),
+        this.#options,
+        (error: grpc.ServiceError | null, message?: MessageShape<O>) => {
+          if (error !== null) reject(error);
+          else resolve(message!);
+        },
+      ),
     );
     // The caller may await the answer only after it has sent everything. Until then a rejection must not count as
     // unhandled.
@@ -180,13 +191,20 @@ export class Channel {
   duplexStream<I extends DescMessage, O extends DescMessage>(
     method: DescMethodBiDiStreaming<I, O>,
   ): grpc.ClientDuplexStream<MessageShape<I>, MessageShape<O>> {
-    return this.#connection().makeBidiStreamRequest(
-      pathOf(method),
-      (message: MessageShape<I>) => view(toBinary(method.input, message)),
-      (bytes) => fromBinary(method.output, bytes),
-      traced(),
-      this.#options,
+    return this.#begin(method.output, (client, decode) =>
+      client.makeBidiStreamRequest(
+        pathOf(method),
+        (message: MessageShape<I>) => view(toBinary(method.input, message)),
+        decode,
+        traced(),
+        this.#options,
+      ),
     );
+  }
+
+  /** Fails over for a stream that has reported UNAVAILABLE within a message. */
+  leave(call: AnyCall): void {
+    this.#failover.leave(call);
   }
 
   #once<I extends DescMessage, O extends DescMessage>(
@@ -205,11 +223,11 @@ export class Channel {
         return;
       }
       const leftMs = endMs - performance.now();
-      const call = withoutStack(() =>
-        this.#client.makeUnaryRequest(
+      const call = this.#begin(method.output, (client, decode) =>
+        client.makeUnaryRequest(
           pathOf(method),
           (request: MessageShape<I>) => view(toBinary(method.input, request)),
-          (bytes) => fromBinary(method.output, bytes),
+          decode,
           message,
           traced(),
           { ...this.#options, deadline: Date.now() + Math.max(0, leftMs) },

@@ -282,9 +282,10 @@ export class SafefileClient extends ChangeCalls {
   readonly #change: Change = async (method, options, request) => {
     const carried = { volume: this.#volume(options), options: mutationOptions(options) };
     const message = request(carried);
-    return this.#channel.locks.under({ volume: carried.volume, paths: pathsIn(message) }, options, (lockId = "") => {
+    return this.#channel.locks.under({ volume: carried.volume, paths: pathsIn(message) }, options, (fencing) => {
       // The message holds these very options. Its paths, and so its lock, are known only once it is built.
-      carried.options.lockId = lockId;
+      carried.options.lockId = fencing.lockId ?? "";
+      carried.options.fencingLockIds = fencing.fencingLockIds;
       return this.#channel.unary(method, message, this.#context(options, carried.options.requestId));
     });
   };

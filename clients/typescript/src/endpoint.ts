@@ -6,7 +6,7 @@ import type { ClientOptions } from "./client-options.js";
 import { Token } from "./token.js";
 
 /** Where the service is, and how the client proves who it is. */
-export interface Endpoint extends Pick<Target, "isDirect"> {
+export interface Endpoint extends Pick<Target, "isDirect" | "host"> {
   /** The address, or several as one, for grpc-js. */
   readonly address: string;
   readonly credentials: ChannelCredentials;
@@ -29,6 +29,7 @@ export function endpointOf(options: ClientOptions): Endpoint {
   }
   return {
     address: isOne ? first : targetOf(addresses),
+    host: target.host,
     isDirect: target.isDirect,
     credentials,
     serverName: options.serverName,

@@ -1,9 +1,12 @@
+import { status as Code } from "@grpc/grpc-js";
 import type { Lock } from "./gen/safefile/v1/lock_service_pb.js";
 import type { Locks } from "./locks.js";
 import { SafefileError } from "./safefile-error.js";
 
 /** The pause after a failed renewal. Renewals are repeated until the lock expires. */
 const RETRY_MS = 200;
+/** A silent replica behind a proxy must not use up the time of the lock. */
+const ATTEMPT_MS = 5_000;
 
 /** A client lock that is renewed until it is released. Disposing of it releases it. */
 export class HeldLock implements AsyncDisposable {
@@ -16,13 +19,14 @@ export class HeldLock implements AsyncDisposable {
 
   /**
    * `askedMs` is when the last renewal was requested, by `performance.now()`. The lock lasts for at least `ttlMs` from
-   * then on, however long the answer took.
+   * then on, however long the answer took. `firstPath` is the first exclusive path that the caller named.
    */
   constructor(
     locks: Locks,
     readonly lock: Lock,
     ttlMs: number,
     askedMs: number,
+    private readonly firstPath?: string,
   ) {
     this.#locks = locks;
     this.#ttlMs = ttlMs;
@@ -35,22 +39,28 @@ export class HeldLock implements AsyncDisposable {
     return this.lock.lockId;
   }
 
-  /** The fencing token of the first path. It rises with every exclusive holder. */
+  /** The fencing token of the first exclusive path that was named. It rises with every exclusive holder. */
   get fencingToken(): bigint {
-    return this.lock.targets[0]?.fencingToken ?? 0n;
+    const exclusive = this.lock.targets.filter(({ fencingToken }) => fencingToken > 0n);
+    return (exclusive.find(({ target }) => target?.path === this.firstPath) ?? exclusive[0])?.fencingToken ?? 0n;
   }
 
-  /**
-   * Aborted when the lock is lost, or may be: with the LOCK_LOST error, or with the reason why it could not be renewed.
-   */
+  /** Aborted with LOCK_LOST when the lock is lost, or may be. */
   get signal(): AbortSignal {
     return this.#losing.signal;
   }
 
   /** Throws when the lock is lost. Compares the clock, too: if the process was stopped for long, no timer has run. */
   throwIfLost(): void {
-    if (performance.now() >= this.#endsMs) this.#losing.abort(new Error("the lock ran out"));
+    if (performance.now() >= this.#endsMs) this.#losing.abort(this.#expired());
     this.signal.throwIfAborted();
+  }
+
+  /** `cause` is the last failed renewal. */
+  #expired(cause?: unknown): SafefileError {
+    const why = cause instanceof Error ? ` The last renewal failed: ${cause.message}` : "";
+    const message = `The lock ${this.lockId} ran out before it was renewed, so another program may hold it. Acquire a new lock, and read the files again.${why}`;
+    return new SafefileError(Code.ABORTED, message, { reason: "LOCK_LOST", metadata: { lock_id: this.lockId }, cause });
   }
 
   async #renew(): Promise<void> {
@@ -58,10 +68,10 @@ export class HeldLock implements AsyncDisposable {
     for (let waitMs = this.#ttlMs / 3; ; ) {
       await this.#sleep(Math.min(waitMs, this.#endsMs - performance.now()));
       if (this.#ending.signal.aborted) return;
-      if (performance.now() >= this.#endsMs) return this.#losing.abort(failure ?? new Error("the lock ran out"));
+      if (performance.now() >= this.#endsMs) return this.#losing.abort(this.#expired(failure));
       const askedMs = performance.now();
       try {
-        const deadlineMs = Math.max(1, this.#endsMs - askedMs);
+        const deadlineMs = Math.max(1, Math.min(this.#endsMs - askedMs, Math.max(ATTEMPT_MS, this.#ttlMs / 6)));
         await this.#locks.renew(this.lockId, { ttlMs: this.#ttlMs, deadlineMs, signal: this.#ending.signal });
         this.#endsMs = askedMs + this.#ttlMs;
         waitMs = this.#ttlMs / 3;

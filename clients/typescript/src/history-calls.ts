@@ -102,7 +102,11 @@ export abstract class HistoryCalls {
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
     // Not by `change`: a pin needs no lock, and the service refuses one that names a lock.
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const request = { volume, options: mutationOptions(options), ...fields };
+    const request = {
+      volume,
+      options: mutationOptions({ ...options, fencingLockIds: channel.locks.fencingLockIds }),
+      ...fields,
+    };
     const context = { deadlineMs, signal: options.signal, requestId: request.options.requestId };
     return present((await channel.unary(methods().pinRevision, request, context)).revision);
   }
@@ -217,7 +221,7 @@ export abstract class HistoryCalls {
 
   async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const request = restoreRequest(path, volume, point, options);
+    const request = restoreRequest(path, volume, point, options, channel.locks.fencingLockIds);
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
     return channel.unary(methods().startRestore, request, context);
   }

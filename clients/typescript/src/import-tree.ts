@@ -57,6 +57,7 @@ export async function importTree(
     dryRun: options.dryRun,
     requestId,
     lockId: guard("lock_id", options.lockId),
+    fencingLockIds: channel.locks.fencingLockIds,
     priority: options.priority,
     labels: options.labels,
   };

@@ -16,6 +16,7 @@ import {
   type WatchLocksResponse,
 } from "./gen/safefile/v1/lock_service_pb.js";
 import { HeldLock } from "./held-lock.js";
+import { ownerName } from "./owner-name.js";
 import { guard } from "./refusal.js";
 
 /** What to lock: a path, alone or with everything below it, exclusively or shared. */
@@ -39,10 +40,11 @@ export interface LockOptions extends CallOptions {
   readonly priority?: number;
   /** Makes it safe to repeat the whole call. Default: a random UUID. */
   readonly requestId?: string;
-  /** A name of the caller, shown to people who list locks. */
+  /** A name of the caller, shown to people who list locks. Default: `PROGRAM@HOST:PID`. */
   readonly owner?: string;
   /**
    * Give all locks that one program holds together the same session, so that the service finds deadlocks between them.
+   * Default: that of the enclosing `withLock`, or else the request id.
    */
   readonly session?: string;
   /** Shown to people who list locks. No secrets. */
@@ -88,16 +90,15 @@ export class Locks {
 
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
-    const { ttlMs, lockWaitMs, priority = 0, owner = "", session = "", labels } = options;
+    const { ttlMs, lockWaitMs, priority = 0, owner = ownerName(), labels } = options;
     const request = {
       volume: this.#volumeOf(options),
       targets: (Array.isArray(wishes) ? wishes : [wishes]).map(targetOf),
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
       ...(lockWaitMs === undefined ? {} : { lockWait: durationFromMs(lockWaitMs) }),
       priority,
-      requestId: guard("request_id", options.requestId) ?? randomUUID(),
+      ...this.#idsOf(options),
       ownerName: owner,
-      session,
       labels: { ...labels },
     };
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);
@@ -110,6 +111,11 @@ export class Locks {
     }
   }
 
+  #idsOf(options: LockOptions): { requestId: string; session: string } {
+    const requestId = guard("request_id", options.requestId) ?? randomUUID();
+    return { requestId, session: options.session ?? this.#channel.locks.scope[0]?.session ?? requestId };
+  }
+
   /** Extends a lock to `ttlMs` from now. Fails with LOCK_LOST when the lock has ended. */
   async renew(lockId: string, options: CallOptions & { readonly ttlMs?: number } = {}): Promise<Lock> {
     const { ttlMs } = options;
@@ -120,8 +126,8 @@ export class Locks {
 
   /** Releases a lock. Returns false when it had ended before. */
   async release(lockId: string, options: CallOptions = {}): Promise<boolean> {
-    this.#channel.locks.remove(lockId);
-    return (await this.#call(LockService.method.releaseLock, { lockId }, options)).released;
+    const release = async () => (await this.#call(LockService.method.releaseLock, { lockId }, options)).released;
+    return await this.#channel.locks.remove(lockId, release);
   }
 
   /**
@@ -138,7 +144,13 @@ export class Locks {
     const askedMs = performance.now();
     try {
       const lock = await this.renew(lockId, { ...options, ttlMs });
-      return new HeldLock(this, lock, ttlMs, askedMs);
+      const first = [wishes]
+        .flat()
+        .map(targetOf)
+        .find(({ mode }) => mode === LockMode.EXCLUSIVE);
+      const held = new HeldLock(this, lock, ttlMs, askedMs, first?.path);
+      held.signal.addEventListener("abort", () => this.#channel.locks.lose(lockId));
+      return held;
     } catch (error) {
       // No other code knows the id, so without this the lock would stay until it expires.
       await this.release(lockId).catch(() => undefined);
@@ -151,16 +163,17 @@ export class Locks {
    * is aborted and `withLock` fails even if `work` succeeds, since another holder may have made changes at the same
    * time.
    *
-   * The changes that `work` makes through this client act under the lock, if it covers one of their paths. Other tasks
-   * that share the client wait for the lock as strangers do.
+   * The lock fences each change that `work` makes through this client, whatever its path: after its loss they fail with
+   * LOCK_LOST. Other tasks that share the client wait for the lock as strangers do.
    */
   async withLock<T>(
     wishes: LockWish | readonly LockWish[],
     work: (held: HeldLock) => Promise<T>,
     options: LockOptions = {},
   ): Promise<T> {
-    await using held = await this.hold(wishes, options);
-    const result = await this.#channel.locks.within(held.lock, () => work(held));
+    const ids = this.#idsOf(options);
+    await using held = await this.hold(wishes, { ...options, ...ids });
+    const result = await this.#channel.locks.within(held.lock, ids.session, () => work(held));
     held.throwIfLost();
     return result;
   }

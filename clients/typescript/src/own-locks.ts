@@ -9,15 +9,30 @@ export interface Reach {
   readonly paths: readonly string[];
 }
 
-/** The locks whose `withLock` the running task is in, the innermost first. One storage serves all clients. */
-const entered = new AsyncLocalStorage<readonly Lock[]>();
+/** The locks that a request names. */
+export interface Fencing {
+  readonly lockId: string | undefined;
+  readonly fencingLockIds: string[];
+}
+
+/** A lock whose `withLock` a task is in. */
+export interface ScopedLock {
+  readonly client: OwnLocks;
+  readonly lock: Lock;
+  readonly session: string;
+  /** Stays false for a lost lock, so that even a task that outlives the block fails with LOCK_LOST. */
+  isReleased: boolean;
+}
+
+/** The scope of the running task, the innermost lock first. One storage serves all clients. */
+const entered = new AsyncLocalStorage<readonly ScopedLock[]>();
 
 /** The client locks that one client holds, and which of them a change acts under. */
 export class OwnLocks {
   /** By id, the least recently renewed first. */
   readonly #held = new Map<string, { readonly lock: Lock; readonly endsMs: number }>();
-  /** The ids of those in `withLock`. A lost one stays until its release, so that its changes fail with LOCK_LOST. */
-  readonly #scoped = new Set<string>();
+  /** Those whose `withLock` has not ended, by id. */
+  readonly #scoped = new Map<string, ScopedLock>();
 
   /** Notes a lock that was acquired or renewed, and forgets those that ran out. */
   add(lock: Lock): Lock {
@@ -31,39 +46,67 @@ export class OwnLocks {
     return lock;
   }
 
-  remove(lockId: string): void {
+  /** Forgets a lock while `release` ends it. That returns whether the lock was held until then. */
+  async remove(lockId: string, release: () => Promise<boolean>): Promise<boolean> {
+    const isExpired = (this.#held.get(lockId)?.endsMs ?? 0) <= performance.now();
+    const scoped = this.#scoped.get(lockId);
     this.#held.delete(lockId);
     this.#scoped.delete(lockId);
+    if (scoped) scoped.isReleased = !isExpired;
+    const wasHeld = await release();
+    if (scoped && !wasHeld) scoped.isReleased = false;
+    return wasHeld;
   }
 
-  /** Runs `work` so that it, and all that it starts, acts under the lock until that is removed. */
-  within<T>(lock: Lock, work: () => T): T {
-    this.#scoped.add(lock.lockId);
-    return entered.run([lock, ...this.scope], work);
+  /** Notes that a lock is lost, so that no release takes it out of its scope. */
+  lose(lockId: string): void {
+    this.#held.delete(lockId);
   }
 
-  /** The locks that the running task is within. Only this client's count for its calls. */
-  get scope(): readonly Lock[] {
-    return entered.getStore() ?? [];
+  /** Runs `work` so that the lock fences it, and all that it starts, until the lock is released. */
+  within<T>(lock: Lock, session: string, work: () => T): T {
+    const scoped = { client: this, lock, session, isReleased: false };
+    this.#scoped.set(lock.lockId, scoped);
+    // A task that outlives a lost lock may take a new one, as a leader does that schedules its next round from
+    // within the block. The old lock then no longer fences it.
+    const outer = (entered.getStore() ?? []).filter(
+      (each) => each.client !== this || this.#scoped.has(each.lock.lockId),
+    );
+    return entered.run([scoped, ...outer], work);
   }
 
-  /** The id of the innermost lock in `scope` that covers one of the paths, and is not shared there. */
-  idFor({ volume, paths }: Reach, scope = this.scope): string | undefined {
-    const isCovering = (lock: Lock) => isOn(lock, volume) && paths.some((path) => allowsChange(lock, path));
-    return scope.find((lock) => this.#scoped.has(lock.lockId) && isCovering(lock))?.lockId;
+  /** The locks of this client that the running task is within, the innermost first. */
+  get scope(): readonly ScopedLock[] {
+    return (entered.getStore() ?? []).filter(({ client, isReleased }) => client === this && !isReleased);
   }
 
-  /** Makes a change under the lock that its options name, or else under that of its scope. */
+  /** The ids of all locks in the scope, for a call that passes none of them. */
+  get fencingLockIds(): string[] {
+    return this.scope.map(({ lock }) => lock.lockId);
+  }
+
+  /** The lock that a change passes, unless the caller has `named` one, and the others that fence it. */
+  fencing({ volume, paths }: Reach, named: string | undefined, scope = this.scope): Fencing {
+    const locks = scope.filter(({ lock, isReleased }) => !isReleased && isOn(lock, volume)).map(({ lock }) => lock);
+    const passed =
+      locks.find((lock) => paths.some((path) => allowsChange(lock, path))) ??
+      // A change that passed a shared lock could alter what that lock keeps unchanged.
+      locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
+    const lockId = named ?? passed?.lockId;
+    return { lockId, fencingLockIds: locks.map((lock) => lock.lockId).filter((id) => id !== lockId) };
+  }
+
+  /** Makes a change under the lock that its options name, and under those of its scope. */
   async under<T>(
     reach: Reach,
     options: { readonly lockId?: string },
-    change: (lockId: string | undefined) => Promise<T>,
+    change: (fencing: Fencing) => Promise<T>,
   ): Promise<T> {
-    const lockId = options.lockId ?? this.idFor(reach);
+    const fencing = this.fencing(reach, options.lockId);
     try {
-      return await change(lockId);
+      return await change(fencing);
     } catch (error) {
-      throw this.explained(error, reach, lockId);
+      throw this.explained(error, reach, fencing.lockId);
     }
   }
 

@@ -85,6 +85,7 @@ export function restoreRequest(
   volume: string,
   point: Point,
   options: Omit<RestoreOptions, "asOf">,
+  fencingLockIds: string[],
 ): StartRestoreRequest {
   checkDryRun(options, "dryRun");
   return create(StartRestoreRequestSchema, {
@@ -102,6 +103,7 @@ export function restoreRequest(
     dryRun: options.dryRun ?? false,
     requestId: guard("request_id", options.requestId) ?? randomUUID(),
     lockId: guard("lock_id", options.lockId) ?? "",
+    fencingLockIds,
     priority: options.priority ?? 0,
     labels: { ...options.labels },
   });

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
+import type { Failover } from "./failover.js";
 import { SafefileError } from "./safefile-error.js";
 import type { Token } from "./token.js";
 
@@ -36,13 +37,17 @@ export class Retry {
   #attempts = 1;
   #unknown: SafefileError | undefined;
   #hasNewToken = false;
+  /** How many failovers there had been when the last attempt began. */
+  #failovers: number;
 
   constructor(
     policy: RetryPolicy,
     private readonly token?: Token,
+    private readonly failover: Pick<Failover, "count" | "replicas"> = { count: 0, replicas: 1 },
     private readonly random: () => number = Math.random,
   ) {
     this.#policy = policy;
+    this.#failovers = failover.count;
   }
 
   /** Returns after a pause when the call may be repeated. Otherwise throws the error to report to the caller. */
@@ -50,7 +55,9 @@ export class Retry {
     const error = this.#settle(failure);
     if (this.#renewsToken(error, signal)) return;
     if (!(error instanceof SafefileError) || error.code !== Code.UNAVAILABLE || signal?.aborted) throw error;
-    const pauseMs = Math.max(this.#backoffMs(), error.retryAfterMs ?? 0);
+    // Failed replicas come last, so the first attempts each go to another one.
+    const isUntried = this.failover.count > this.#failovers && this.#attempts < this.failover.replicas;
+    const pauseMs = isUntried ? 0 : Math.max(this.#backoffMs(), error.retryAfterMs ?? 0);
     const nowMs = performance.now();
     this.#failedMs ??= nowMs;
     const resumeMs = nowMs + pauseMs;
@@ -62,6 +69,7 @@ export class Retry {
     } catch {
       throw error;
     }
+    this.#failovers = this.failover.count;
   }
 
   /**

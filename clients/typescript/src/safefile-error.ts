@@ -1,6 +1,6 @@
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import { type Any, anyUnpack, durationMs } from "@bufbuild/protobuf/wkt";
-import { status as Code, type ServiceError } from "@grpc/grpc-js";
+import { status as Code, type ServiceError, type StatusObject } from "@grpc/grpc-js";
 import {
   BadRequestSchema,
   ErrorInfoSchema,
@@ -129,7 +129,7 @@ export class SafefileError extends Error {
     if (!found && TOO_LARGE.test(error.details))
       return new SafefileError(Code.RESOURCE_EXHAUSTED, TOO_LARGE_MESSAGE, { outcome: "NOT_COMMITTED", cause: error });
     const said = error.details?.replace(PLUGIN_FAILED, "");
-    const isBroken = error.code === Code.INTERNAL && !found && STREAM_BROKE.test(error.details);
+    const isBroken = !found && isUnavailable(error);
     return new SafefileError(isBroken ? Code.UNAVAILABLE : error.code, found?.message || said || error.message, {
       ...(found ? factsOf(found) : {}),
       cause: error,
@@ -141,6 +141,10 @@ export class SafefileError extends Error {
     return new SafefileError(status.code, status.message, factsOf(status));
   }
 }
+
+/** Whether a call has ended as UNAVAILABLE, or by a broken stream. */
+export const isUnavailable = ({ code, details }: Pick<StatusObject, "code" | "details">): boolean =>
+  code === Code.UNAVAILABLE || (code === Code.INTERNAL && STREAM_BROKE.test(details));
 
 /** Whether `error` is a SafefileError with this reason. */
 export function isReason(error: unknown, reason: ReasonName): error is SafefileError {

@@ -65,7 +65,7 @@ export class Snapshots {
     const request = {
       ...{ volume, path, name, exclude: [...exclude], skipCapture },
       lifetime: lifetimeMs === undefined ? undefined : durationFromMs(lifetimeMs),
-      lockId: guard("lock_id", options.lockId) ?? this.#channel.locks.idFor({ volume, paths: [path] }),
+      lockId: this.#channel.locks.fencing({ volume, paths: [path] }, guard("lock_id", options.lockId)).lockId,
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
     };
     let interruptions = 0;

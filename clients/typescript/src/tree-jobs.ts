@@ -66,6 +66,7 @@ export class TreeJobs {
       ...(work.action !== "remove" && { targetPath: work.target, merge: work.merge }),
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
       lockId: guard("lock_id", options.lockId),
+      fencingLockIds: this.#channel.locks.fencingLockIds,
       priority: options.priority,
       labels: { ...options.labels },
     };
@@ -77,7 +78,7 @@ export class TreeJobs {
   /** Starts a job and waits for its end. Only the state SUCCEEDED means that all of it is done. */
   async run(work: TreeWork, options: TreeJobRunOptions = {}): Promise<TreeJob> {
     const paths = work.action === "remove" ? [work.path] : [work.path, work.target];
-    const lockId = options.lockId ?? this.#channel.locks.idFor({ volume: this.#volumeOf(options), paths });
+    const { lockId } = this.#channel.locks.fencing({ volume: this.#volumeOf(options), paths }, options.lockId);
     let job = await this.start(work, { ...options, lockId });
     for await (job of this.watch(job.jobId, options)) await options.onProgress?.(job);
     return job;

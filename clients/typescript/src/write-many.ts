@@ -9,8 +9,8 @@ import { bytesOf, type Content } from "./content.js";
 import { deferred } from "./deferred.js";
 import type { MutationOptions, MutationResult } from "./gen/safefile/v1/common_pb.js";
 import { WriteFileRequestSchema, type WriteFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
-import type { Lock } from "./gen/safefile/v1/lock_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
+import type { ScopedLock } from "./own-locks.js";
 import { newRequestId } from "./request-id.js";
 import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
@@ -71,7 +71,7 @@ export class WriteMany {
   readonly #inFlightMax: number;
   readonly #source: AsyncIterator<FileWrite<Content>> | Iterator<FileWrite<Content>>;
   /** The caller's locks. The source is also read from events of the connection, which belong to no task. */
-  readonly #scope: readonly Lock[];
+  readonly #scope: readonly ScopedLock[];
   readonly #retry: Retry;
   readonly #left = new AbortController();
   readonly #signal: AbortSignal;
@@ -173,14 +173,14 @@ export class WriteMany {
     const { path, mode, modifiedTime } = write;
     if (typeof path !== "string") throw new TypeError("the path of a write must be a string");
     const data = bytesOf(write.data, path);
-    const lockId = write.lockId ?? channel.locks.idFor({ volume, paths: [path] }, this.#scope);
+    const fencing = channel.locks.fencing({ volume, paths: [path] }, write.lockId, this.#scope);
     const requestId = write.requestId ?? newRequestId();
     // The service would end the stream for either mistake, and with it all other writes.
     if (requestId === "") throw new RangeError(`the request id of ${path} is empty`);
     if (this.#pending.has(requestId)) throw new RangeError(`the request id ${requestId} is in flight already`);
     let options: MutationOptions;
     try {
-      options = mutationOptions({ ...write, requestId, lockId });
+      options = mutationOptions({ ...write, requestId, ...fencing });
       checkSize(data.length, "data", options);
       if (this.#failure !== undefined) {
         throw this.#failure.with({ outcome: "NOT_COMMITTED", metadata: { request_id: requestId } });

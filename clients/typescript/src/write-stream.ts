@@ -48,6 +48,7 @@ const bytesOf = ({ volume, path, data, options }: WriteFileRequest): number =>
   3 *
     (volume.length +
       path.length +
+      (options?.fencingLockIds.join().length ?? 0) +
       (options?.precondition?.etag?.length ?? 0) +
       JSON.stringify(options?.labels ?? "").length) +
   512;
@@ -67,7 +68,7 @@ export class WriteStream {
   #groupBytes = 0;
 
   constructor(
-    channel: Channel,
+    private readonly channel: Channel,
     private readonly events: WriteStreamEvents,
     private readonly shortAnswers: boolean,
   ) {
@@ -124,6 +125,7 @@ export class WriteStream {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     if (this.#pending.size > 0) this.#wait();
+    if (answer.case === "error" && answer.value.code === Code.UNAVAILABLE) this.channel.leave(this.#call);
     this.events.answered(write, answer);
   }
 

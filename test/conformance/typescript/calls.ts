@@ -161,6 +161,10 @@ export const CALLS: Readonly<Record<string, Call>> = {
   write: async ({ client }, args, options) =>
     result(await client.write(args.path, bytesOf(args.content), change(args, options))),
   upload,
+  update: async ({ client }, { path, suffix }, options) => {
+    await client.updateText(path, (text) => text + suffix, { ...options, initial: "" });
+    return {};
+  },
   append: async ({ client }, args, options) => {
     const appended = await client.append(args.path, bytesOf(args.content), change(args, options));
     return { ...result(appended.result), offset: appended.offset };

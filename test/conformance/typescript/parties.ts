@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { context, propagation } from "@opentelemetry/api";
 import { type CallOptions, SafefileClient } from "@safefile/client";
 import { type Args, CALLS } from "./calls.js";
@@ -23,6 +24,8 @@ export class Parties {
       party.end();
       return {};
     }
+    if (verb === "sleep") return await sleep(args.ms, {});
+    if (verb === "within") return await this.#within(name, party, args);
     const call = CALLS[verb] ?? LOCK_CALLS[verb] ?? HISTORY_CALLS[verb] ?? PAST_CALLS[verb];
     if (call === undefined) throw new Error(`${verb} is no verb`);
     const { traceparent, cancelAfterMs, deadlineMs, ...rest } = args as {
@@ -37,6 +40,16 @@ export class Parties {
     const run = () => call(party, rest as never, options);
     if (traceparent === undefined) return await run();
     return await context.with(propagation.extract(context.active(), { traceparent }), run);
+  }
+
+  #within(name: string, { client }: Party, { targets, steps, ...options }: Args): Promise<object> {
+    const work = async () => {
+      const values = [];
+      for (const { verb, args } of steps as { verb: string; args: Args }[])
+        values.push(await this.tell(name, verb, args));
+      return { values };
+    };
+    return client.locks.withLock(targets, work, options);
   }
 
   #open(name: string, { tokens, tokenFile, ...settings }: { tokens?: string[]; tokenFile?: string }): object {

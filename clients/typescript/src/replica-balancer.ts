@@ -1,0 +1,107 @@
+import { type ChannelOptions, connectivityState, experimental, Metadata } from "@grpc/grpc-js";
+
+const POLICY = "safefile_failover";
+/** The channel option with the `BalancerListener`. Its prefix lets clients go on sharing connections. */
+const LISTENER = `${experimental.SUBCHANNEL_ARGS_EXCLUDE_KEY_PREFIX}.safefile_listener`;
+
+type Update = Parameters<experimental.LoadBalancer["updateAddressList"]>;
+
+/** Called when new calls go to another replica; with undefined while there is no connection. */
+export type BalancerListener = (balancer: ReplicaBalancer, address: string | undefined) => void;
+
+/** The options of a channel that uses `ReplicaBalancer`. */
+export const balancerOptions = (listener: BalancerListener): ChannelOptions => ({
+  "grpc.service_config": JSON.stringify({ loadBalancingConfig: [{ [POLICY]: {} }] }),
+  [LISTENER]: listener,
+});
+
+let generations = 0;
+
+/**
+ * A load-balancing policy of grpc-js: `pick_first`, which by itself never leaves a connection that is open. `leave`
+ * starts it anew, with the replicas that have failed at the end of the list.
+ */
+export class ReplicaBalancer implements experimental.LoadBalancer {
+  #child: experimental.ChildLoadBalancerHandler;
+  #update: Update | undefined;
+  #known: readonly string[] = [];
+  /** The most recent failure is last. */
+  #failed: readonly string[] = [];
+  #generation = 0;
+
+  constructor(private readonly helper: experimental.ChannelControlHelper) {
+    this.#child = this.#newChild();
+  }
+
+  /** The addresses that the last lookup found. None behind an HTTP proxy, which looks the name up itself. */
+  get replicas(): readonly string[] {
+    return this.#update?.[2]["grpc.http_connect_target"] ? [] : this.#known;
+  }
+
+  /** Calls under way at `address` go on, and its connection closes after the last one. */
+  leave(address: string): void {
+    this.#failed = [...this.#failed.filter((each) => each !== address && this.#known.includes(each)), address];
+    this.#generation = ++generations;
+    this.#child.destroy();
+    this.#child = this.#newChild();
+    this.#report(connectivityState.CONNECTING, new experimental.QueuePicker(this), null);
+    if (this.#update) this.updateAddressList(...this.#update);
+    this.helper.requestReresolution();
+  }
+
+  updateAddressList(...update: Update): boolean {
+    const [found, , options, note] = update;
+    // A failover must work while DNS does not.
+    if (found.ok || !this.#update) this.#update = update;
+    if (found.ok) this.#known = found.value.map(addressOf);
+    const rank = (endpoint: experimental.Endpoint) => this.#failed.indexOf(addressOf(endpoint));
+    return this.#child.updateAddressList(
+      found.ok ? experimental.statusOrFromValue([...found.value].sort((a, b) => rank(a) - rank(b))) : found,
+      experimental.parseLoadBalancingConfig({ pick_first: {} }),
+      // With the same options, `pick_first` would find the open connection to the failed replica, and prefer it.
+      { ...options, "safefile.generation": this.#generation },
+      note,
+    );
+  }
+
+  exitIdle(): void {
+    this.#child.exitIdle();
+  }
+
+  resetBackoff(): void {
+    this.#child.resetBackoff();
+  }
+
+  destroy(): void {
+    this.#child.destroy();
+  }
+
+  getTypeName(): string {
+    return POLICY;
+  }
+
+  #newChild(): experimental.ChildLoadBalancerHandler {
+    return new experimental.ChildLoadBalancerHandler(
+      experimental.createChildChannelControlHelper(this.helper, { updateState: (...state) => this.#report(...state) }),
+    );
+  }
+
+  #report(state: connectivityState, picker: experimental.Picker, error: string | null): void {
+    const isReady = state === connectivityState.READY;
+    const picked = isReady ? picker.pick({ metadata: new Metadata(), extraPickInfo: {} }) : undefined;
+    const listener: BalancerListener | undefined = this.#update?.[2][LISTENER];
+    listener?.(this, picked?.subchannel?.getAddress());
+    this.helper.updateState(state, picker, error);
+  }
+}
+
+const addressOf = ({ addresses }: experimental.Endpoint): string =>
+  experimental.subchannelAddressToString(addresses[0]!);
+
+class BalancerConfig implements experimental.TypedLoadBalancingConfig {
+  static createFromJson = () => new BalancerConfig();
+  getLoadBalancerName = () => POLICY;
+  toJsonObject = () => ({ [POLICY]: {} });
+}
+
+experimental.registerLoadBalancerType(POLICY, ReplicaBalancer, BalancerConfig);

@@ -1,0 +1,57 @@
+/** Time is counted in ticks of a timer, so a pause of this process never looks like a replica's silence. */
+const TICK_MS = 250;
+const CHECK_AFTER_TICKS = 2_000 / TICK_MS;
+export const SILENT_MS = 5_000;
+const SILENT_AFTER_TICKS = SILENT_MS / TICK_MS;
+
+export interface SilenceDependencies {
+  /** The replicas at which calls are open; undefined for a call that has no connection yet. */
+  awaited(): readonly (string | undefined)[];
+  /** Starts a health check. Returns the function that ends it. */
+  check(address: string, onAnswer: () => void): () => void;
+  onSilent(address: string): void;
+}
+
+/** Finds replicas that owe an answer and send nothing, not even to a health check. */
+export class SilenceDetector {
+  readonly #quiet = new Map<string, { ticks: number; endCheck?: () => void }>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly dependencies: SilenceDependencies) {}
+
+  /** Called when a call begins. The timer stops by itself when no answer is owed. */
+  start(): void {
+    this.#timer ??= setInterval(() => this.#tick(), TICK_MS).unref();
+  }
+
+  /** The replica owes an answer. That outlasts the call, so callers with short deadlines fail over, too. */
+  expect(address: string): void {
+    if (!this.#quiet.has(address)) this.#quiet.set(address, { ticks: 0 });
+  }
+
+  heard(address: string): void {
+    const endCheck = this.#quiet.get(address)?.endCheck;
+    this.#quiet.delete(address);
+    endCheck?.();
+  }
+
+  stop(): void {
+    for (const address of this.#quiet.keys()) this.heard(address);
+    clearInterval(this.#timer);
+    this.#timer = undefined;
+  }
+
+  #tick(): void {
+    const awaited = this.dependencies.awaited();
+    for (const address of awaited) if (address !== undefined) this.expect(address);
+    for (const [address, quiet] of this.#quiet) {
+      quiet.ticks += 1;
+      if (quiet.ticks === CHECK_AFTER_TICKS)
+        quiet.endCheck = this.dependencies.check(address, () => this.heard(address));
+      if (quiet.ticks < SILENT_AFTER_TICKS) continue;
+      this.heard(address);
+      this.dependencies.onSilent(address);
+    }
+    if (awaited.length === 0 && this.#quiet.size === 0) this.stop();
+  }
+}
