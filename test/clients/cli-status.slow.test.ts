@@ -33,7 +33,12 @@ test("health tells an absent, a starting and a serving replica apart, and --wait
   assert.equal(early.code, 5);
   assert.match(early.stderr, /is not serving: it starts/);
 
-  assert.deepEqual(JSON.parse((await waiting).stdout), { address, status: "serving" });
+  assert.deepEqual(JSON.parse((await waiting).stdout), {
+    address,
+    status: "serving",
+    takesChanges: true,
+    storeReads: true,
+  });
   assert.deepEqual(await safefile(["health"], replica), {
     code: 0,
     stdout: `${replica.address} is serving\n`,

@@ -1,11 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { IncidentKind, Outcome, SafefileError } from "@safefile/client";
+import { checkHealth, IncidentKind, Outcome, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
-import { healthCheck, PUBLICATION, SERVING } from "./health-check.js";
 
 const WAIT_MS = 30_000;
 const POLL_MS = 200;
+const NO_CHANGES = " reads, but takes no changes. `safefile incidents --unresolved` says why.";
+const STORE_UNREAD = ", but cannot read its store. `safefile incidents --unresolved` says why.";
 
 /** `health` */
 export async function health(context: CommandContext, { wait = false }: { readonly wait?: boolean }): Promise<void> {
@@ -19,17 +20,28 @@ export async function health(context: CommandContext, { wait = false }: { readon
   }
   if (problem !== undefined) throw problem;
   const unpublished = await unpublishedAt(context, timeoutMs);
-  if (!unpublished) return await output.result({ address, status: "serving" }, `${address} is serving`);
+  const ask = async (fact: "takesChanges" | "storeReads") => {
+    const answer = await checkHealth(context.client, fact, { signal, deadlineMs: timeoutMs }).catch(refusalIn);
+    return answer instanceof SafefileError ? undefined : answer;
+  };
+  const facts = {
+    address,
+    status: "serving",
+    takesChanges: await ask("takesChanges"),
+    storeReads: await ask("storeReads"),
+  };
+  const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
+  if (!unpublished) return await output.result(facts, `${address} is serving${limit}`);
   // The exit code stays 0: a probe must not take a replica away that serves all other paths.
   if (unpublished instanceof SafefileError)
     return await output.result(
-      { address, status: "serving", unpublishedError: unpublished.message },
+      { ...facts, unpublishedError: unpublished.message },
       `${address} is serving, but did not tell whether all committed changes are published. Ask again.`,
       unpublished.message,
     );
   const lines = unpublished.map(({ message }) => message);
   await output.result(
-    { address, status: "serving", unpublished },
+    { ...facts, unpublished },
     `${address} is serving, but a committed change cannot be published:`,
     ...(lines.length > 0
       ? lines
@@ -43,10 +55,9 @@ export async function health(context: CommandContext, { wait = false }: { readon
  */
 async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
   const options = { signal, deadlineMs };
-  const answer = await client.call(healthCheck(), { service: PUBLICATION }, options).catch(refusalIn);
-  // An older replica does not know the name.
-  if (answer instanceof SafefileError) return answer.status === "NOT_FOUND" ? undefined : answer;
-  if (answer.status === SERVING) return undefined;
+  const answer = await checkHealth(client, "published", options).catch(refusalIn);
+  if (answer instanceof SafefileError) return answer;
+  if (answer !== false) return undefined;
   // Each replica records an incident of its own.
   const found = new Map<string, { path: string; operationId: string; message: string }>();
   try {
@@ -70,9 +81,9 @@ function refusalIn(error: unknown): SafefileError {
 /** Why the replica does not serve; undefined when it does. Throws errors that waiting does not cure. */
 async function problemOf({ client, address, signal }: CommandContext, deadlineMs: number): Promise<Error | undefined> {
   try {
-    const { status } = await client.call(healthCheck(), {}, { signal, deadlineMs });
-    if (status === SERVING) return undefined;
-    const why = "it starts, drains, or its volume does not answer. Its log says which.";
+    if (await checkHealth(client, "serving", { signal, deadlineMs })) return undefined;
+    const why =
+      "it starts, drains, or its volume does not answer, or it has lost a Redis that other replicas reach. Its log says which.";
     return new CliError(`${address} is not serving: ${why}`, EXIT.unavailable);
   } catch (error) {
     if (error instanceof SafefileError && ["UNAVAILABLE", "DEADLINE_EXCEEDED"].includes(error.status)) return error;

@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import { accessFor, accessWords } from "./access.js";
 import type { CommandContext } from "./command-context.js";
 import { EXIT } from "./failure.js";
+import { lockScopeOf } from "./lock-scope.js";
 import { Output, type Streams } from "./output.js";
 import { withRealCause } from "./real-cause.js";
 import { Stdout } from "./stdout.js";
@@ -67,7 +68,9 @@ export class Invocation {
     const access = await accessFor(this.program, env);
     this.address = access.addresses?.join(", ") ?? ADDRESS_DEFAULT;
     const options = await clientOptionsOf(access, signal);
-    const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs });
+    // The innermost lock is that of --lock-id.
+    const fencingLockIds = lockScopeOf(env, this.address)?.lockIds.slice(1);
+    const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs, fencingLockIds });
     try {
       return await work({
         client,

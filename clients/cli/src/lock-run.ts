@@ -2,6 +2,7 @@ import { constants } from "node:os";
 import type { HeldLock } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { Interrupted } from "./interruption.js";
+import { type LockScope, scopeText } from "./lock-scope.js";
 import { ProcessGroup } from "./process-group.js";
 
 /** How long a command may take to end once its lock is lost. Another holder may be at work already. */
@@ -11,10 +12,20 @@ const LOST_MS_MAX = 2_000;
  * Runs a shell command under a lock, and returns its exit code once all that it started has ended. A signal is passed
  * on, and the lock is held for as long as the command then takes to end.
  */
-export async function runUnder(held: HeldLock, command: string, { output, signal }: CommandContext): Promise<number> {
+export async function runUnder(
+  held: HeldLock,
+  outer: LockScope,
+  command: string,
+  { address, output, signal }: CommandContext,
+): Promise<number> {
   signal.throwIfAborted();
   held.throwIfLost();
-  const env = { ...process.env, SAFEFILE_LOCK_ID: held.lockId, SAFEFILE_FENCING_TOKEN: String(held.fencingToken) };
+  const env = {
+    ...process.env,
+    SAFEFILE_LOCK_ID: held.lockId,
+    SAFEFILE_FENCING_TOKEN: String(held.fencingToken),
+    SAFEFILE_LOCK_SCOPE: scopeText(address, { ...outer, lockIds: [held.lockId, ...outer.lockIds] }),
+  };
   const group = new ProcessGroup(["/bin/sh", "-c", command], env, `SAFEFILE_LOCK_ID=${held.lockId}`);
   let killing: NodeJS.Timeout | undefined;
   let received: NodeJS.Signals | undefined;

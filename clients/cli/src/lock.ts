@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import {
   type Lock,
   type LockEntry,
@@ -14,6 +15,7 @@ import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { literalPath } from "./known-path.js";
 import { runUnder } from "./lock-run.js";
+import { lockScopeOf } from "./lock-scope.js";
 import { msOf, nameOf, timeText } from "./shown.js";
 
 export interface LockFlags {
@@ -41,9 +43,12 @@ export async function lock(context: CommandContext, typed: readonly string[], fl
   const { tree: subtree = false, shared = false, run } = flags;
   const wishes: LockWish[] = [];
   for (const each of typed) wishes.push({ path: await literalPath(context, each), subtree, shared });
+  const { requestId = randomUUID() } = flags;
+  const outer = lockScopeOf(process.env, context.address) ?? { session: requestId, lockIds: [] };
+  const options = { ...lockOptions(flags, signal), requestId, session: outer.session };
   if (run !== undefined)
-    return await client.locks.withLock(wishes, (held) => runUnder(held, run, context), lockOptions(flags, signal));
-  const got = await client.locks.acquire(wishes, lockOptions(flags, signal));
+    return await client.locks.withLock(wishes, (held) => runUnder(held, outer, run, context), options);
+  const got = await client.locks.acquire(wishes, options);
   await output.result(lockDocument(got), got.lockId);
   if (output.isLost) {
     await client.locks.release(got.lockId);
@@ -53,14 +58,13 @@ export async function lock(context: CommandContext, typed: readonly string[], fl
   return EXIT.ok;
 }
 
-function lockOptions({ ttl, wait, priority, owner, requestId, label }: LockFlags, signal: AbortSignal): LockOptions {
+function lockOptions({ ttl, wait, priority, owner, label }: LockFlags, signal: AbortSignal): LockOptions {
   return {
     signal,
     ...(ttl === undefined ? {} : { ttlMs: ttl }),
     ...(wait === undefined ? {} : { lockWaitMs: wait }),
     ...(priority === undefined ? {} : { priority }),
     ...(owner === undefined ? {} : { owner }),
-    ...(requestId === undefined ? {} : { requestId }),
     ...(label === undefined ? {} : { labels: label }),
   };
 }

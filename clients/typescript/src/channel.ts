@@ -25,6 +25,7 @@ export interface ChannelOptions extends Endpoint {
   /** How many bytes the server may send before the client reads them, on the connection and on each stream. */
   readonly receiveBytes: number;
   readonly retry: RetryPolicy;
+  readonly fencingLockIds: readonly string[];
   /** How long a stream may make no progress. */
   readonly idleMsMax: number;
 }
@@ -52,7 +53,7 @@ const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN"
  */
 export class Channel {
   readonly idleMsMax: number;
-  readonly locks = new OwnLocks();
+  readonly locks: OwnLocks;
   readonly #failover: Failover;
   readonly #retry: RetryPolicy;
   readonly #token: Token | undefined;
@@ -60,8 +61,18 @@ export class Channel {
   readonly #options: grpc.CallOptions;
   #isClosed = false;
 
-  constructor({ isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint }: ChannelOptions) {
+  constructor({
+    isDirect,
+    serverName,
+    token,
+    receiveBytes,
+    retry,
+    idleMsMax,
+    fencingLockIds,
+    ...endpoint
+  }: ChannelOptions) {
     this.idleMsMax = idleMsMax;
+    this.locks = new OwnLocks(fencingLockIds);
     this.#retry = retry;
     this.#token = token;
     this.#options = token === undefined ? {} : { credentials: token.credentials };

@@ -6,6 +6,8 @@ import type { RetryPolicy } from "./retry.js";
 import type { TokenSource } from "./token.js";
 
 export interface ClientOptions {
+  /** Locks that fence every change of this client, such as those that a parent process holds. */
+  readonly fencingLockIds?: readonly string[] | undefined;
   /**
    * `host:port`, or several addresses as `ipv4:10.0.0.1:7420,10.0.0.2:7420`: the client uses the first that answers.
    * Any other form throws an AddressError. A proxy named by the environment (`http_proxy` and the like) is never used

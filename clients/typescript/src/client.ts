@@ -28,6 +28,7 @@ import {
 import type { FileInfo, Incident, Revision } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { RecoveryService } from "./gen/safefile/v1/recovery_service_pb.js";
+import { type Health, health } from "./health.js";
 import { History } from "./history.js";
 import type { Calling } from "./history-calls.js";
 import { Locks } from "./locks.js";
@@ -75,6 +76,7 @@ export class SafefileClient extends ChangeCalls {
     this.#options = options;
     this.#channel = new Channel({
       ...endpointOf(options),
+      fencingLockIds: options.fencingLockIds ?? [],
       receiveBytes: options.windows?.receiveBytes ?? RECEIVE_BYTES,
       retry: { ...RETRY_DEFAULT, ...options.retry },
       idleMsMax: options.idleMs ?? IDLE_MS_MAX,
@@ -277,6 +279,11 @@ export class SafefileClient extends ChangeCalls {
       change: this.#change,
       open: (path, start) => this.#open(path, options, start),
     };
+  }
+
+  /** Asks the present replica for its health. */
+  health(options: CallOptions = {}): Promise<Health> {
+    return health(this, options);
   }
 
   readonly #change: Change = async (method, options, request) => {

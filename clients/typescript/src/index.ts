@@ -47,6 +47,7 @@ export * from "./gen/safefile/v1/lock_service_pb.js";
 export * from "./gen/safefile/v1/recovery_service_pb.js";
 export * from "./gen/safefile/v1/snapshot_service_pb.js";
 export * from "./gen/safefile/v1/tree_service_pb.js";
+export { checkHealth, type Health } from "./health.js";
 export { HeldLock } from "./held-lock.js";
 export {
   type DiffTreeOptions,

@@ -91,13 +91,15 @@ export class Locks {
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
     const { ttlMs, lockWaitMs, priority = 0, owner = ownerName(), labels } = options;
+    const { requestId, session } = this.#idsOf(options);
     const request = {
       volume: this.#volumeOf(options),
       targets: (Array.isArray(wishes) ? wishes : [wishes]).map(targetOf),
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
       ...(lockWaitMs === undefined ? {} : { lockWait: durationFromMs(lockWaitMs) }),
       priority,
-      ...this.#idsOf(options),
+      requestId,
+      session,
       ownerName: owner,
       labels: { ...labels },
     };

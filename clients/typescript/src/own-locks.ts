@@ -34,6 +34,9 @@ export class OwnLocks {
   /** Those whose `withLock` has not ended, by id. */
   readonly #scoped = new Map<string, ScopedLock>();
 
+  /** The `inherited` locks fence all changes, in any scope. */
+  constructor(private readonly inherited: readonly string[]) {}
+
   /** Notes a lock that was acquired or renewed, and forgets those that ran out. */
   add(lock: Lock): Lock {
     const nowMs = performance.now();
@@ -82,7 +85,7 @@ export class OwnLocks {
 
   /** The ids of all locks in the scope, for a call that passes none of them. */
   get fencingLockIds(): string[] {
-    return this.scope.map(({ lock }) => lock.lockId);
+    return this.scope.map(({ lock }) => lock.lockId).concat(this.inherited);
   }
 
   /** The lock that a change passes, unless the caller has `named` one, and the others that fence it. */
@@ -93,7 +96,13 @@ export class OwnLocks {
       // A change that passed a shared lock could alter what that lock keeps unchanged.
       locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
     const lockId = named ?? passed?.lockId;
-    return { lockId, fencingLockIds: locks.map((lock) => lock.lockId).filter((id) => id !== lockId) };
+    return {
+      lockId,
+      fencingLockIds: locks
+        .map((lock) => lock.lockId)
+        .concat(this.inherited)
+        .filter((id) => id !== lockId),
+    };
   }
 
   /** Makes a change under the lock that its options name, and under those of its scope. */

@@ -1,0 +1,16 @@
+/** The locks of the `lock --run` commands around this one. They pass it on in SAFEFILE_LOCK_SCOPE. */
+export interface LockScope {
+  readonly session: string;
+  /** The innermost first. */
+  readonly lockIds: readonly string[];
+}
+
+export const scopeText = (address: string, { session, lockIds }: LockScope): string =>
+  [session, lockIds.join(), address].join(" ");
+
+/** Undefined outside of `lock --run`, for another service, and where a script has unset or replaced SAFEFILE_LOCK_ID. */
+export function lockScopeOf(env: Readonly<Record<string, string | undefined>>, address: string): LockScope | undefined {
+  const [session = "", ids = "", ...rest] = (env.SAFEFILE_LOCK_SCOPE ?? "").split(" ");
+  const lockIds = ids.split(",");
+  return rest.join(" ") === address && lockIds[0] === env.SAFEFILE_LOCK_ID ? { session, lockIds } : undefined;
+}
