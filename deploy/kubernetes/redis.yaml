@@ -1,4 +1,4 @@
-# Three independent servers that vote on leases. The first one also holds the index.
+# Three independent servers that vote on leases. One of them also holds the index. Any one may fail.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

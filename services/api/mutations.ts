@@ -169,9 +169,10 @@ export class Mutations {
   private attempt(
     change: Change,
     options: Options,
-    { caller, rights, audit, signal, traceId, spanId, facts }: CallContext,
+    { caller, rights, audit, signal, traceId, spanId, facts, markRepeatable }: CallContext,
   ): Promise<Finished> {
     rights.confirm();
+    if (options.requestId) markRepeatable?.();
     return (audit?.wrap(this.submit) ?? this.submit)(
       { ...options, ...change, identity: caller.identity, linkRights: rights, signal, traceId, spanId },
       ({ id, requestId }) => {

@@ -15,7 +15,7 @@ export const redisSettings = {
     .string()
     .optional()
     .describe(
-      "The Redis server that holds the index, in any form of `redisUrls`. When not set, the first of `redisUrls`.",
+      "The Redis server that holds the index, in any form of `redisUrls`. When not set, the index begins on the first of `redisUrls`, and moves to another one when its server fails.",
     ),
   redisUser: text("The user at all Redis servers, in place of one in the URLs."),
   redisPasswordFile: file(

@@ -16,6 +16,18 @@ export class IndexUnavailableError extends RecoveryError {
   }
 }
 
+/** This replica has lost Redis, and others have not. */
+export class CutOffError extends RecoveryError {
+  constructor() {
+    super(
+      "INDEX_UNAVAILABLE",
+      "UNAVAILABLE",
+      "This replica cannot reach Redis, but another one can. Nothing was changed; try again on another replica.",
+      { metadata: { redis: "CLOSED" }, retryAfterMs: 500 },
+    );
+  }
+}
+
 export class OverloadedError extends RecoveryError {
   /** `whose` is a sentence about who holds the place, and `setting` raises the limit. */
   constructor(details: {

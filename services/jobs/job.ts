@@ -54,6 +54,8 @@ export interface JobStatus {
   readonly fruitless: number;
   /** The runner is draining, so its end is not the fault of the job. */
   readonly isHandedOver?: boolean;
+  /** A runner whose work on the job has ended. If that is `runner`, any replica may go on at once. */
+  readonly releasedBy?: IncarnationId | undefined;
   readonly progress: { state: JobState; counting: boolean };
   readonly error?: StoredError | undefined;
   readonly endTimeMs?: number;

@@ -27,7 +27,9 @@ type Started<Request, Entry extends JobLogEntry> = JobView<Request, Entry> & { r
 /** Starts the jobs of one kind, takes over those of ended replicas, and answers for all of them on the volume. */
 export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry> {
   protected readonly runners = new Map<string, Runner<Request, Entry>>();
-  protected readonly draining = new AbortController();
+  /** Aborted while this replica leaves its jobs to others. */
+  protected draining = new AbortController();
+  private isClosed = false;
   private readonly nextId = monotonicFactory();
   private expiredMs = Number.NEGATIVE_INFINITY;
 
@@ -175,10 +177,11 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     const status = await jobs.status(job);
     if (hasEnded(status)) return await this.retire(job);
     // This name goes last when an incarnation is ended. By then its operations are resolved, and it can begin no other.
-    if (status.runner !== incarnation.id && (await isMember(volume, status.runner))) return;
+    const isFree = status.runner === incarnation.id || status.runner === status.releasedBy;
+    if (!isFree && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
     if (status.entry === 0 && (await jobs.claimKey(job)).id !== id) return;
-    if (this.active < this.shares.limit && !this.draining.signal.aborted)
+    if (this.active < this.shares.limit && !this.draining.signal.aborted && !this.runners.has(id))
       void this.run(this.runnerOf({ job, status }, true));
   }
 
@@ -238,13 +241,24 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
         yield entry;
         if (hasEnded(entry.status)) return;
       }
+      // The caller need not wait for the next `look`, which also reports a failure.
+      if (!next) await this.takeUp(job.id).catch(() => undefined);
       await (next ? waitFor(next, POLL_MS) : pause(POLL_MS));
     }
     throw new JobError(jobs.kind, job.id, "UNAVAILABLE", `The watch was ended; the ${this.noun} goes on.`);
   }
 
-  /** Lets the work under way finish. Another replica takes the jobs over once this one has ended. */
+  /** While a replica yields, the work under way finishes, and other replicas take its jobs over. */
+  setYielding(isYielding: boolean): void {
+    if (isYielding) this.draining.abort(new DrainingError());
+    else if (this.draining.signal.aborted && !this.isClosed) {
+      this.draining = new AbortController();
+      setMaxListeners(0, this.draining.signal);
+    }
+  }
+
   close(): void {
-    this.draining.abort(new DrainingError());
+    this.isClosed = true;
+    this.setYielding(true);
   }
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
 import { pause } from "../model/waiting.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";
@@ -11,6 +12,8 @@ import { storedError } from "./stored-error.js";
 const TICK_MS = 200;
 /** The time between two entries of the tick is this share of the run's age, so that a day makes about 1,000 files. */
 const ENTRY_SHARE = 0.01;
+/** Every job outlasts a failure of Redis for this long. By then the index moves, or the replica hands the job over. */
+const REDIS_MS_MAX = 6_000;
 /** A job that ends its replica, as by using up its memory, must not end one after the other. */
 export const FRUITLESS_MAX = 1;
 
@@ -25,7 +28,8 @@ export interface Summary<Entry extends JobLogEntry> {
  *
  *     take over   an entry names this incarnation; only one replica can write it
  *     work        `attempt`, repeated as `retryAfterMs` says. A tick logs the progress, and halts a job that is not wanted
- *     hand over   when the replica drains, an entry says so, and the run ends with the work under way
+ *     hand over   when the replica drains or is cut off from Redis, an entry says so. The run ends with the work under
+ *                 way, and a last entry releases the job
  *     wind down   after a cancellation or a failure, `windDown` says what the job has come to
  *     end         an entry has the final state
  *
@@ -107,7 +111,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
       await Promise.all(beside);
     }
     if (state !== "RUNNING") return await this.end(state, failure);
-    await this.recorder.flush();
+    await (this.draining.aborted ? this.announce({ releasedBy: this.parts.incarnation.id }) : this.recorder.flush());
     throw failure;
   }
 
@@ -119,9 +123,15 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
   private async takeOver(): Promise<void> {
     const { runner, takeovers, fruitless, isHandedOver } = this.recorder.status;
     const { id } = this.parts.incarnation;
-    if (runner === id) return;
+    if (runner === id && !isHandedOver) return;
     const died = isHandedOver ? 0 : 1;
-    await this.announce({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + died, isHandedOver: false });
+    await this.announce({
+      runner: id,
+      takeovers: takeovers + 1,
+      fruitless: fruitless + died,
+      isHandedOver: false,
+      releasedBy: undefined,
+    });
   }
 
   private async tick(over: AbortSignal): Promise<void> {
@@ -160,7 +170,10 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
           throw error;
         if (!stuck || !isDeepStrictEqual(stuck.progress, recorder.progress))
           stuck = { progress: { ...recorder.progress }, sinceMs: performance.now() };
-        const afterMs = this.retryAfterMs(error, performance.now() - stuck.sinceMs);
+        const stuckMs = performance.now() - stuck.sinceMs;
+        const isOfRedis = error instanceof IndexUnavailableError || error instanceof LockUnavailableError;
+        const afterMs =
+          this.retryAfterMs(error, stuckMs) ?? (isOfRedis && stuckMs < REDIS_MS_MAX ? TICK_MS : undefined);
         if (afterMs === undefined) throw error;
         if (!(await pause(afterMs, this.stop))) throw error;
       }

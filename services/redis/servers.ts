@@ -17,7 +17,7 @@ const RETRY_MS = 500;
 /** One late answer is no incident. */
 const SILENCES_MAX = 3;
 
-/** A server, and a connection that only reads its settings. */
+/** A server, and a connection that only probes it. */
 interface Watched {
   readonly url: string;
   readonly client: Redis;
@@ -30,7 +30,10 @@ interface Watched {
 
 export interface ServersLimits {
   readonly redisUrls: readonly string[];
-  readonly indexUrl: string;
+  /** The servers that may hold the index. */
+  readonly indexUrls: readonly string[];
+  /** The one that does. */
+  indexUrl(): string;
   readonly timeoutMs: number;
 }
 
@@ -49,8 +52,8 @@ export class Servers {
     private readonly connect: Connect,
     private readonly report: DependencyReport,
   ) {
-    const { redisUrls, indexUrl, timeoutMs } = limits;
-    for (const url of new Set([indexUrl, ...redisUrls])) {
+    const { redisUrls, indexUrls, timeoutMs } = limits;
+    for (const url of new Set([...indexUrls, ...redisUrls])) {
       const client = connect(url, failingFast(timeoutMs));
       const each: Watched = { url, client, isEvicting: false, silences: 0 };
       client.on("error", (error) => Object.assign(each, { error }));
@@ -59,12 +62,28 @@ export class Servers {
     }
   }
 
+  get indexUrls(): readonly string[] {
+    return this.limits.indexUrls;
+  }
+
+  get redisUrls(): readonly string[] {
+    return this.limits.redisUrls;
+  }
+
+  clientOf(url: string): Redis {
+    return this.watched.get(url)!.client;
+  }
+
+  evicts(url: string): boolean {
+    return this.watched.get(url)!.isEvicting;
+  }
+
   /**
-   * Resolves once the server of the index and a majority of the lock servers can be used. Throws RedisSettingError when
+   * Resolves once a server for the index and a majority of the lock servers can be used. Throws RedisSettingError when
    * an operator has to change something on any of them; waits for what may pass by itself.
    */
   async usable(): Promise<void> {
-    const { indexUrl, redisUrls, timeoutMs } = this.limits;
+    const { indexUrls, redisUrls, timeoutMs } = this.limits;
     /** The `run_id` behind each URL. */
     const examined = new Map<string, string>();
     const reported = new Set<string>();
@@ -81,7 +100,7 @@ export class Servers {
       }
       refuseDoubleVotes(redisUrls, examined);
       const voters = redisUrls.filter((url) => examined.has(url)).length;
-      return examined.has(indexUrl) && voters > redisUrls.length / 2;
+      return indexUrls.some((url) => examined.has(url)) && voters > redisUrls.length / 2;
     });
   }
 
@@ -101,7 +120,7 @@ export class Servers {
     const server = redisServer(each.url);
     const info = await each.client.info().catch((error: unknown) => {
       // The heartbeat tells of the server of the index. Any other one can be away without a failed call.
-      if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl) return;
+      if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl()) return;
       this.report.failed(
         `Redis ${server}`,
         `A lock server gives no vote. ${redisFailure(server, each.error ?? error).message}.`,
@@ -133,7 +152,8 @@ export class Servers {
 
   /** The error with which changes are refused because of a server's settings; undefined when they are allowed. */
   get refusal(): SafeOperationError | undefined {
-    const { indexUrl, redisUrls } = this.limits;
+    const { redisUrls } = this.limits;
+    const indexUrl = this.limits.indexUrl();
     const evicting = new Set([...this.watched.values()].filter((each) => each.isEvicting).map(({ url }) => url));
     const failureOf = (url: string): RedisFailure => new RedisFailure(redisServer(url), "EVICTS");
     if (evicting.has(indexUrl)) return new IndexUnavailableError(failureOf(indexUrl));

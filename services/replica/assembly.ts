@@ -5,8 +5,10 @@ import { CertificateEnds } from "../access/certificate-ends.js";
 import { openRedisLogin } from "../access/redis-login.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
-import { meaningOf } from "../errors/index.js";
+import { meaningOf, redisServer } from "../errors/index.js";
 import { Index } from "../index/redis/index.js";
+import { Peers } from "../index/redis/peers.js";
+import { Placement } from "../index/redis/placement.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
@@ -49,6 +51,8 @@ const CLOCK_MS = 50;
 export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly volume: PosixVolume;
   readonly redis: Servers;
+  readonly peers: Peers;
+  readonly placement: Placement;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
 }
@@ -118,17 +122,19 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const remade = await remakeDirectories(volume, format);
   if (remade.length > 0) log.warn({ directories: remade }, "directories of .safefile were missing, and are made again");
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
-  const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
+  const indexUrls = config.indexUrl === undefined ? config.redisUrls : [config.indexUrl];
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
   const connectFor = (id: string) => connectAs(() => redisLogin.value, id);
-  const openIndex = (id: string, onError: (error: Error) => void, connect = connectFor(id)): Index =>
-    new Index(indexUrl, id, indexLimits, onError, connect);
-  const keySpace = await KeySpace.open(volume, config, openIndex);
+  const indexAt =
+    (url: string) =>
+    (id: string, onError: (error: Error) => void, connect = connectFor(id)): Index =>
+      new Index(url, id, indexLimits, onError, connect);
+  const keySpace = await KeySpace.open(volume, config, indexUrls.map(indexAt));
   const { volumeId } = keySpace;
   const connect = connectFor(volumeId);
-  const index = openIndex(volumeId, onRedisError, connect);
+  const index = indexAt(indexUrls[0] as string)(volumeId, onRedisError, connect);
   const redis = new Servers(
-    { ...config, indexUrl, timeoutMs: config.redisTimeoutMs },
+    { ...config, indexUrls, indexUrl: () => index.line.url, timeoutMs: config.redisTimeoutMs },
     volumeId,
     onRedisError,
     connect,
@@ -194,6 +200,10 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   );
   const engine = { ...built, submit: measuring(built.submit) };
   notices.incidents.incarnation = engine.incarnation.id;
+  const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
+  const placement = new Placement(index.line, redis, peers, (url) =>
+    log.warn({ server: redisServer(url) }, "the index has moved to this Redis server, and is rebuilt there"),
+  );
   if (volumeId !== keySpace.formerId) {
     log.warn({ volumeId, formerId: keySpace.formerId }, "another copy of the volume has used its keys in Redis");
     notices.copied(keySpace);
@@ -214,6 +224,6 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });
   const served = { engine, notices, monitoring, mirror };
-  parts = { ...served, volume, redis, keySpace, files, ...serve(served, config, log, state, access) };
+  parts = { ...served, volume, redis, peers, placement, keySpace, files, ...serve(served, config, log, state, access) };
   return parts;
 }

@@ -7,7 +7,7 @@ import type { Components } from "./assembly.js";
  * would count as not committed even if it was (I1, I7).
  */
 export async function handOver(
-  { engine, notices, audit }: Components,
+  { engine, notices, audit, peers }: Components,
   config: { readonly drainGraceMs: number },
   endUpkeep: () => Promise<void>,
   log: Logger,
@@ -18,6 +18,7 @@ export async function handOver(
   await engine.batons.kept.passAllOn();
   await announcer.drained(limit);
   await endUpkeep();
+  await peers.setConnected(false).catch(() => undefined);
   notices.incidents.closeAll();
   await notices.incidents.written();
   const changes = engine.pipeline.size + engine.large.size;

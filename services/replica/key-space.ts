@@ -36,11 +36,17 @@ export class KeySpace {
   }
 
   /** Finds an id whose keys are this volume's, before anything is written to Redis. */
-  static async open(volume: Volume, config: Pick<Config, "heartbeatMs" | "recordBytesMax">, openIndex: OpenIndex) {
+  static async open(
+    volume: Volume,
+    config: Pick<Config, "heartbeatMs" | "recordBytesMax">,
+    servers: readonly OpenIndex[],
+  ) {
     const stats = await volume.stat(volume.control("."));
     const mount = `${volume.bootId} ${stats?.device} ${stats?.inode}`;
     const space = new KeySpace(volume, mount, new KeyOwner(volume, mount, config), (await openFormat(volume)).volumeId);
-    for (let tried = 1; await space.isTaken(openIndex); tried++) {
+    // The index of another copy may have moved to any of the servers.
+    const isTaken = async () => (await Promise.all(servers.map((each) => space.isTaken(each)))).includes(true);
+    for (let tried = 1; await isTaken(); tried++) {
       if (tried === IDS_MAX) throw new FormatError(`${IDS_MAX} copies of the volume share a Redis; use another Redis`);
       space.volumeId = space.nextId();
     }

@@ -128,7 +128,7 @@ export class Notices {
   rebuilt({ paths, records }: Rebuilt): void {
     if (records === 0) return; // A new volume has no index yet.
     // Replicas drop the index themselves, too, and the one that rebuilds it cannot tell who did.
-    const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys.`;
+    const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys, or whether one of its servers has failed.`;
     this.incidents.report({ kind: "INDEX", message });
   }
 

@@ -3,6 +3,7 @@ import type { Logger } from "pino";
 import type { Drained } from "../api/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
+  CutOffError,
   DrainingError,
   IndexUnavailableError,
   OverloadedError,
@@ -20,6 +21,7 @@ import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { orFromReserve } from "../volume/spending.js";
 import { assemble, type Components } from "./assembly.js";
+import { Availability } from "./availability.js";
 import { handOver } from "./hand-over.js";
 import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
@@ -39,7 +41,7 @@ const PAUSE_FACTOR = 10;
  *                needs no Redis; then dead incarnations are resolved, and the index is completed.
  *   serving      Calls are answered. Only while the volume is `silent`, they are refused. So are changes while the
  *                recovery of a full or read-only volume is `unfinished`, and reads of what it has not brought back.
- *   draining     New changes are refused. Those under way, and reads, go on.
+ *   draining     Callers have got GOAWAY, if other replicas run. New changes are refused; calls under way go on.
  *   stopping     Changes that have not reached the journal stop. The others finish.
  *   closed       The leases are released. The incarnation is closed, unless a survivor has to resolve something of it.
  *
@@ -56,9 +58,7 @@ export class Replica implements ReplicaState {
   private readonly closing = new AbortController();
   /** Aborted when the last call is answered. */
   private readonly exiting = new AbortController();
-  private beats = 0;
   private isConnected = false;
-  private serving = false;
   private recovered = false;
   private silent = false;
   /** What the volume takes too little for, so that the replica serves reads alone. Undefined once it is recovered. */
@@ -70,6 +70,7 @@ export class Replica implements ReplicaState {
   /** When the time for draining is over, by the monotonic clock. */
   private drainedByMs = 0;
   components!: Components;
+  private availability!: Availability;
   private upkeep!: Upkeep;
   private timetable!: Timetable;
   private old: OldReplicas | undefined;
@@ -97,6 +98,7 @@ export class Replica implements ReplicaState {
   ): Promise<Replica> {
     const replica = new Replica(config, log, leave, onDrained, onRefused);
     replica.components = await assemble(config, log, replica);
+    replica.availability = new Availability(replica.components, replica, config, log);
     replica.upkeep = new Upkeep(replica.components, config, log);
     replica.timetable = replica.makeTimetable();
     return replica;
@@ -107,9 +109,14 @@ export class Replica implements ReplicaState {
     const chores = {
       ...this.upkeep.chores,
       heartbeat: () => this.beat(),
+      "the check of Redis": () => this.availability.checkRedis(),
+      "the check of the store": () => this.availability.checkStore(),
       "the claim of the keys in Redis": () => this.claimKeys(),
       "the search for old replicas": () => this.giveWayToOld(),
-      "the check of the volume": () => this.lookAtVolume(),
+      "the check of the volume": () => {
+        this.lookAtVolume();
+        this.availability.report();
+      },
     };
     const ends = { drain: this.draining.signal, close: this.closing.signal, exit: this.exiting.signal };
     const onFailed = (name: PeriodicName, error: unknown, isRepeat: boolean): void => {
@@ -147,7 +154,7 @@ export class Replica implements ReplicaState {
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.components.monitoring.start();
-    this.components.notices.publication.subscribe((isPublished) => server.setPublished(isPublished));
+    this.components.notices.publication.subscribe((published) => server.health.set({ published }));
     // A volume that was made with a later format has never admitted version 0.1.0.
     if (await isFromFormat1(engine.volume))
       this.old = new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs);
@@ -157,7 +164,7 @@ export class Replica implements ReplicaState {
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
     await this.components.redis.usable();
-    await index.connected();
+    await this.availability.connect();
     // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
     await this.claimKeys();
     await repair.clear(() => this.withRetries(() => index.invalidate()));
@@ -168,8 +175,8 @@ export class Replica implements ReplicaState {
       this.ending.push(engine.scheduler.start("recovery of a full volume", () => this.takePartLater()));
     else await this.takePart();
     this.recovered = true;
-    this.serving = true;
-    server.setServing(!this.silent);
+    this.availability.isServing = !this.drained;
+    this.availability.report();
     this.components.monitoring.announce();
     return addresses;
   }
@@ -242,6 +249,7 @@ export class Replica implements ReplicaState {
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
     if (!this.recovered)
       return new VolumeUnavailableError(undefined, "This replica starts: it recovers the volume, then awaits Redis.");
+    if (this.components.placement.isCutOff && method.startsWith("Watch")) return new CutOffError();
     const { unfinished } = this;
     if (!unfinished || unfinished.paths.length === 0) return undefined;
     if (!READS.has(method)) return toClientError(unfinished) as SafeOperationError;
@@ -252,6 +260,7 @@ export class Replica implements ReplicaState {
     if (this.draining.signal.aborted) return new DrainingError();
     if (this.unfinished) return toClientError(this.unfinished) as SafeOperationError;
     if (!this.takesChanges) return new IndexUnavailableError();
+    if (this.components.placement.isCutOff) return new CutOffError();
     if (this.components.engine.announcer.isFull)
       return new OverloadedError({ what: "changes that Redis has not heard of", limit: this.config.indexBacklogMax });
     return this.components.redis.refusal;
@@ -267,22 +276,14 @@ export class Replica implements ReplicaState {
   }
 
   private async beat(): Promise<void> {
-    const { incarnation, index } = this.components.engine;
+    const { incarnation } = this.components.engine;
     const isAlive = await pulse.probe(() => incarnation.beat());
     if (!isAlive && !this.closing.signal.aborted) {
       this.leave("this replica was declared dead by another replica");
       return;
     }
     // Without Redis, the heartbeat on the volume is enough.
-    if (!this.isConnected) return;
-    this.beats += 1;
-    try {
-      await index.beat(incarnation.id, this.beats, 2 * this.config.incarnationDeadMs);
-    } catch (error) {
-      this.components.notices.indexAway(error);
-      throw error;
-    }
-    this.components.notices.indexAnswers();
+    if (this.isConnected) await this.availability.beatInRedis();
   }
 
   /**
@@ -302,7 +303,6 @@ export class Replica implements ReplicaState {
       this.log.info("the volume answers again");
       notices.volumeAnswers();
     }
-    server.setServing(this.serving && !isSilent);
   }
 
   onDrain(reason: string): void {
@@ -322,13 +322,12 @@ export class Replica implements ReplicaState {
   private async finishOrAbort(drainMs: number): Promise<Drained> {
     const { server, restores, watches, notices } = this.components;
     const { uploads } = this.components.engine;
+    await this.availability.sendCallersAway();
     const underWay = this.changes;
     this.drainedByMs = performance.now() + drainMs;
     this.draining.abort();
-    this.serving = false;
-    server.setServing(false);
     uploads.leave();
-    server.calls.drainStreams();
+    server.calls.endStreams(new DrainingError());
     restores.close();
     this.components.capturing.jobs.close();
     this.components.treeJobs.close();

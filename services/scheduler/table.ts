@@ -82,6 +82,13 @@ export const PERIODIC = {
     from: "built",
     until: "exit",
   },
+  "the check of Redis": {
+    does: "moves the index off a server that has failed, and finds out whether only this replica is cut off",
+    every: [500],
+    from: "connected",
+    until: "close",
+  },
+  "the check of the store": { does: "tells health whether the manifest reads", ...beat, from: "connected" },
   "the claim of the keys in Redis": {
     does: "tells copies of the volume that its keys are in use",
     every: [10_000],

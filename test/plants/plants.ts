@@ -87,6 +87,15 @@ export const PLANTS: readonly Plant[] = [
     by: { env: { SAFEFILE_TEST_SEEDS: "400" } },
   },
   {
+    name: "a replica keeps its index when another one has moved it",
+    file: "services/index/redis/placement.js",
+    text: "if (epoch <= this.epoch)",
+    planted: "if (epoch <= this.epoch || this.hasUsedIndex)",
+    suite: "simulation",
+    says: /I5: the replicas use 2 indexes/,
+    by: { env: { SAFEFILE_TEST_SEEDS: "400" } },
+  },
+  {
     name: "the journal is not flushed",
     file: "services/storage/journal/writer.js",
     text: `try {

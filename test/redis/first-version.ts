@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { chmod, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -11,6 +11,7 @@ export const COMMITS = {
   "0.1.0": "acdffccb71624204cb78c252dec7afe6e8ef3d6a",
   "0.2.0": "a3f2ff7a0b3eb484ba26b39f459695fb18013559",
   "0.3.0": "e1e3aa183af696a3180c217f692fc40c65f2534c",
+  "0.4.0": "8d89ae2c0ec07538711ceb778103a5b707cc9e4f",
 };
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));
@@ -23,6 +24,8 @@ const run = promisify(execFile);
 export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS): Promise<string | undefined> {
   const dir = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
   cleanup.defer(() => rm(dir, { recursive: true, force: true }));
+  // Its replicas may run as another user.
+  await chmod(dir, 0o755);
   const archive = path.join(dir, "sources.tar");
   const files = ["services", "package.json", "tsconfig.base.json"];
   try {

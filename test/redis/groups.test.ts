@@ -134,7 +134,7 @@ test("a cluster: any node leads to the keys, with few rights, and its nodes have
 
   const report = { works: () => undefined, failed: () => undefined };
   const serversOf = (redisUrls: string[]): Servers => {
-    const limits = { redisUrls, indexUrl: url, timeoutMs: 10_000 };
+    const limits = { redisUrls, indexUrls: [url], indexUrl: () => url, timeoutMs: 10_000 };
     const servers = new Servers(
       limits,
       "volume",

@@ -36,3 +36,12 @@ test("a full server is not taken for one that can never be used", async (t) => {
   const { url } = await startRedis({ cleanup: Cleanup.of(t), args: ["--maxmemory", "1"] });
   await assert.rejects(check(url), { name: "RedisFailure", code: "OOM" });
 });
+
+test("a server without a run_id is refused, since it could never vote", async (t) => {
+  const { url } = await startRedis({ cleanup: Cleanup.of(t) });
+  const { info } = Redis.prototype;
+  t.mock.method(Redis.prototype, "info", async function (this: Redis) {
+    return (await info.call(this)).replace(/run_id:\w+/, "run_id:0");
+  });
+  await assert.rejects(check(url), (error) => error instanceof RedisSettingError && /no run_id/.test(error.message));
+});

@@ -38,7 +38,7 @@ export class Client {
       if (this.world.chance(0.15)) await this.crowd(change);
       else await this.change(id, await this.draw(id));
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
-      if (this.world.compacts) await sleep(this.world.random() * REST_MS_MAX);
+      if (this.world.compacts || this.world.redis.areSeveral) await sleep(this.world.random() * REST_MS_MAX);
       if (this.world.chance(0.15)) await this.lock(this.world.pick(PATHS));
       if (this.world.chance(0.3)) await this.readHead(this.world.pick(PATHS));
     }
@@ -103,7 +103,7 @@ export class Client {
     const { world } = this;
     if (!asked) return;
     const request = world.ledger.begin(id, asked);
-    const doubles = world.chance(0.1);
+    const doubles = world.chance(world.redis.areSeveral ? 0.2 : 0.1);
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       // An impatient caller sends the request a second time before it has an answer.
       const twin = preferred && world.chance(0.05) ? this.attempt(request, preferred) : undefined;
@@ -115,7 +115,8 @@ export class Client {
         if (!doubles) return;
       } else if (attempt.outcome === "NOT_COMMITTED" && (FINAL.has(attempt.reason) || world.chance(0.3))) return;
       else if (attempt.outcome === "UNKNOWN" && world.chance(0.1)) return;
-      await sleep(world.random() * 200);
+      // Long enough for the index to move between two attempts.
+      await sleep(world.random() * (world.redis.areSeveral ? 1500 : 200));
     }
   }
 

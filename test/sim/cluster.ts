@@ -9,13 +9,13 @@ import type { DurabilityError } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { BatonWatch } from "./baton-watch.js";
 import { FakeDisk, type Flavour, failure, type LiveChange } from "./fake-disk.js";
-import { FakeRedis } from "./fake-redis.js";
 import { FakeVolume } from "./fake-volume.js";
 import { textOf } from "./inode.js";
 import { Ledger } from "./ledger.js";
 import { DroppedError, type Meddling } from "./meddling.js";
 import { type Happening, Mishaps } from "./mishaps.js";
 import { PATHS } from "./paths.js";
+import { RedisServers } from "./redis-servers.js";
 import { Replica } from "./replica.js";
 import { Scheduler } from "./scheduler.js";
 
@@ -51,12 +51,12 @@ const CONFIG: Config = {
 
 export class Violation extends Error {}
 
-/** Replicas over one disk and one Redis, with everything that goes wrong around them. */
+/** Replicas over one disk and their Redis servers, with everything that goes wrong around them. */
 export class Simulation {
   readonly random: () => number;
   readonly scheduler: Scheduler;
   readonly ledger = new Ledger();
-  readonly redis: FakeRedis;
+  readonly redis: RedisServers;
   readonly kind: "local" | "network";
   readonly flavour: Flavour;
   readonly happened = new Map<string, number>();
@@ -96,7 +96,7 @@ export class Simulation {
     this.sharesNamespace = this.chance(0.7);
     this.compacts = this.chance(COMPACTING_SHARE) || alwaysCompacts;
     this.format = this.chance(this.compacts ? 0.3 : 0.15) ? 2 : 3;
-    this.redis = new FakeRedis(() => this.scheduler.nowMs);
+    this.redis = new RedisServers(this);
     this.disk = new FakeDisk(this.flavour, () => this.scheduler.nowMs);
     this.mishaps = new Mishaps(this);
   }
@@ -204,18 +204,20 @@ export class Simulation {
       splitsListing: (name) => HOT_DIRECTORY.test(name) && this.chance(0.5),
       onDurabilityError: (error: DurabilityError) => leave(String(error.cause)),
     };
-    const redisTurn = async (command: string): Promise<void> => {
+    const redisTurn = async (url: string, command: string): Promise<void> => {
       if (!this.isQuick) await actor.turn();
-      this.note(`${actor.name} redis ${command}`);
-      if (this.isRedisAway) throw new Error("Connection is closed.");
+      this.note(`${actor.name} ${url} ${command}`);
+      if (this.isRedisAway || this.redis.isAway(url, slot)) throw new Error("Connection is closed.");
     };
     const volume = new FakeVolume(this.disk, this.kind, bootId, meddling);
     replica = new Replica(slot, {
       actor,
       volume: this.kind === "network" ? withoutStaleNames(volume) : volume,
-      redis: this.redis,
-      redisMeddling: {
-        turn: redisTurn,
+      redis: this.redis.byUrl,
+      isOld: this.redis.startsOldReplica(),
+      indexMoved: () => this.count("index moved"),
+      redisMeddling: (url) => ({
+        turn: (command) => redisTurn(url, command),
         answer: () => {
           if (this.mishaps.strikes("lostAnswer", "answer of Redis lost")) throw new Error("Command timed out");
         },
@@ -223,7 +225,7 @@ export class Simulation {
           if (actor.state !== "dead") actor.run(() => setTimeout(message, 0));
         },
         fatal: (error) => this.fail(error),
-      },
+      }),
       config: CONFIG,
       compacts: this.compacts,
       identity,
@@ -330,7 +332,7 @@ export class Simulation {
     await this.scheduler.settle();
     while (!isDone()) {
       if (this.failure) throw this.failure;
-      if (this.scheduler.steps > STEPS_MAX * (this.compacts ? 5 : 1))
+      if (this.scheduler.steps > STEPS_MAX * (this.compacts || this.redis.areSeveral ? 5 : 1))
         throw new Violation(`${what} does not come to an end`);
       this.mishaps.disturb();
       if (!(await this.scheduler.step()) && !isDone()) throw new Violation(`nobody can go on: ${what}`);

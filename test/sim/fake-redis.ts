@@ -139,6 +139,7 @@ type Command = [name: string, args: unknown[]];
 /** One connection: the part of ioredis that services/index/redis and services/locks/leases use. */
 export class FakeRedisClient extends EventEmitter {
   readonly status = "ready";
+  private isClosed = false;
 
   private constructor(
     private readonly server: FakeRedis,
@@ -157,6 +158,7 @@ export class FakeRedisClient extends EventEmitter {
     await this.meddling.turn(names);
     const answers = commands.map(([name, args]) => this.carryOut(name, args));
     this.meddling.answer(names);
+    if (this.isClosed) throw new Error("Connection is closed.");
     return answers;
   }
 
@@ -271,5 +273,8 @@ export class FakeRedisClient extends EventEmitter {
     return queue;
   }
 
-  disconnect(): void {}
+  /** A command under way is still carried out, but gets no answer. */
+  disconnect(): void {
+    this.isClosed = true;
+  }
 }

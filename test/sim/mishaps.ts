@@ -12,6 +12,10 @@ export const HAPPENINGS = [
   "power cut during replay",
   "Redis flushed",
   "Redis out of reach",
+  "server of the index away",
+  "replica cut off from the index",
+  "server back with old data",
+  "old replica started",
   "answer of Redis lost",
   "leases lost early",
   "volume full",
@@ -27,7 +31,7 @@ export type Happening = (typeof HAPPENINGS)[number];
 
 /** After this many steps no new mishap happens, so that a run ends. */
 const MISHAP_STEPS_MAX = 1000;
-/** A run with compaction has this many times as many steps, over which its mishaps are spread. */
+/** A run with compaction, or with several Redis servers, has this many times as many steps, over which its mishaps are spread. */
 const COMPACTING_STRETCH = 6;
 const CUTS_MAX = 3;
 
@@ -54,7 +58,7 @@ export class Mishaps {
   private readonly stretch: number;
 
   constructor(private readonly world: Simulation) {
-    this.stretch = world.compacts ? COMPACTING_STRETCH : 1;
+    this.stretch = world.compacts || world.redis.areSeveral ? COMPACTING_STRETCH : 1;
     const upTo = (most: number): number => (world.random() * most) / this.stretch;
     const some = (most: number): number => (world.chance(0.45) ? upTo(most) : 0);
     this.chances = {
@@ -90,6 +94,7 @@ export class Mishaps {
   disturb(): void {
     if (!this.isStormy) return;
     const { chances } = this;
+    this.world.redis.disturb();
     if (this.world.chance(chances.kill)) {
       const victim = this.world.alive.length > 0 ? this.world.pick(this.world.alive) : undefined;
       if (victim) {

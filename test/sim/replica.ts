@@ -1,8 +1,12 @@
+import type { Redis } from "ioredis";
 import type { Config } from "../../services/config/config.js";
 import { inline } from "../../services/history/packs/work.js";
 import { Budget } from "../../services/index/feed/budget.js";
 import { Index } from "../../services/index/redis/index.js";
+import { Peers } from "../../services/index/redis/peers.js";
+import { Placement } from "../../services/index/redis/placement.js";
 import { Leases } from "../../services/locks/leases/leases.js";
+import { until } from "../../services/model/waiting.js";
 import { buildEngine, type Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
@@ -19,8 +23,12 @@ const CAPTURE_CHANCE = 0.3;
 export interface Ground {
   readonly actor: Actor;
   readonly volume: FakeVolume;
-  readonly redis: FakeRedis;
-  readonly redisMeddling: RedisMeddling;
+  /** The Redis servers, by their URLs. */
+  readonly redis: ReadonlyMap<string, FakeRedis>;
+  redisMeddling(url: string): RedisMeddling;
+  /** Like version 0.4.0, it keeps the index on the first server, and does not say that it follows it. */
+  readonly isOld: boolean;
+  indexMoved(): void;
   readonly config: Config;
   /** Whether it compacts the history, retires batons and upgrades the volume, also while other replicas do. */
   readonly compacts?: boolean;
@@ -35,6 +43,7 @@ export interface Ground {
 /** The life of one replica: the same steps as in services/replica/replica.ts, without gRPC. */
 export class Replica {
   engine: Engine | undefined;
+  placement: Placement | undefined;
   isServing = false;
   /** The result of its replay. Undefined when there was none. */
   replayed: unknown;
@@ -70,18 +79,23 @@ export class Replica {
 
   private async serve(): Promise<void> {
     const { volume, redis, redisMeddling, config, identity, isProvenDead, leave, warn } = this.ground;
+    if (this.ground.isOld) {
+      const createWith = volume.createWith.bind(volume);
+      volume.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
+    }
     const { volumeId } = await openFormat(volume);
-    const connect = () => FakeRedisClient.connect(redis, redisMeddling);
+    const urls = [...redis.keys()];
+    const connect = (url: string) => FakeRedisClient.connect(redis.get(url)!, redisMeddling(url));
     const onError = (error: Error): void => warn("redis", error);
     const index = new Index(
-      "redis://fake",
+      urls[0]!,
       volumeId,
-      { commandTimeoutMs: config.indexTimeoutMs, requestIdKeepMs: config.requestIdKeepMs, changesKeptMax: 0 },
+      { commandTimeoutMs: config.indexTimeoutMs, ...config, changesKeptMax: 0 },
       onError,
       connect,
     );
     const leases = new Leases(
-      ["redis://fake"],
+      urls,
       volumeId,
       { ...config, commandTimeoutMs: config.redisTimeoutMs },
       { isNothingGranted: () => isAlone(volume, leases.incarnation), restore: async () => undefined },
@@ -101,6 +115,7 @@ export class Replica {
     this.engine = engine;
     this.repeat(() => this.beat(engine));
     this.replayed = await engine.replay.runIfNeeded();
+    if (urls.length > 1) await this.joinServers(engine, connect);
     await this.lookAfterOthers(engine);
     this.repeat(() => this.lookAfterOthers(engine));
     // Not every time, so that a power cut takes back more or less.
@@ -119,6 +134,20 @@ export class Replica {
       this.keepIndexEmpty(engine);
     }
     this.isServing = true;
+  }
+
+  private async joinServers(engine: Engine, clientOf: (url: string) => Redis): Promise<void> {
+    const { redis, config, isOld, indexMoved } = this.ground;
+    if (!isOld) {
+      const urls = [...redis.keys()];
+      const servers = { indexUrls: urls, redisUrls: urls, clientOf, evicts: () => false };
+      const peers = new Peers(engine.volume, engine.incarnation.id, config.heartbeatMs);
+      const placement = new Placement(engine.index.line, servers, peers, indexMoved);
+      this.placement = placement;
+      this.repeat(() => placement.check());
+      await until({ pauseMs: 50 }, () => placement.isConnected);
+    }
+    this.repeat(async () => void (await engine.resender.look()));
   }
 
   /** Most often the run in the background, which leaves the work to the oldest replica. Operators ask any replica. */

@@ -10,6 +10,7 @@ import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
 import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
+import type { FakeRedis } from "./fake-redis.js";
 import { FakeVolume } from "./fake-volume.js";
 import { DirectoryInode } from "./inode.js";
 import type { Told } from "./ledger.js";
@@ -70,6 +71,7 @@ async function live(world: Simulation): Promise<void> {
   world.calm();
   // Replicas that were paused must end the operations they had begun.
   await world.until("waking up", () => world.serving.every(({ engine }) => engine?.pipeline.size === 0));
+  if (world.redis.areSeveral) await world.redis.checkAgreement();
 }
 
 /** A last replica recovers everything that the others left. Then its answers are checked. */
@@ -111,7 +113,7 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
     if (history.some(({ carrier }) => carrier && !operations.has(carrier))) world.count("torn group replayed");
     ledger.checkPath(path, history, world.live(path));
     checkNames(world, path, history, !engine.batons.cold.isOn);
-    checkIndex(world, path, history);
+    checkIndex(world.redis.byUrl.get(engine.index.line.url)!, path, history);
   }
   ledger.checkRequests(committed);
   checkLeftovers(world, last);
@@ -176,9 +178,9 @@ async function checkRetirement(world: Simulation, { history, revisions }: Engine
 }
 
 /** Checks that the rebuilt index agrees with the journals (I8). */
-function checkIndex(world: Simulation, path: string, history: readonly Told[]): void {
-  const key = world.redis.keys.find((each) => each.endsWith(`:f:${pathHash(path as FilePath)}`));
-  const fields = key === undefined ? undefined : world.redis.hash(key);
+function checkIndex(redis: FakeRedis, path: string, history: readonly Told[]): void {
+  const key = redis.keys.find((each) => each.endsWith(`:f:${pathHash(path as FilePath)}`));
+  const fields = key === undefined ? undefined : redis.hash(key);
   const newest = history.at(-1);
   assert.equal(fields?.get("h")?.toString(), newest && `${newest.revision} ${newest.operation}`, `I8: head of ${path}`);
   const revisions = [...(fields?.keys() ?? [])].filter((field) => /^\d+$/.test(field)).map(Number);

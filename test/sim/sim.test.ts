@@ -28,6 +28,8 @@ const FOLLOWING = [
   "begun again",
   "token given",
   "head read",
+  "index moved",
+  "one index for all replicas",
   "baton retired beside callers",
   "cold path hot again",
   "path changed before and after the upgrade",

@@ -52,6 +52,8 @@ export interface CallContext {
    * begun, and a failure no longer means that nothing was changed.
    */
   readonly facts: Map<string, string>;
+  /** Notes that the change has a request id of its caller, so that any retry layer may repeat the call. */
+  markRepeatable?(): void;
 }
 
 /** The handlers of a service, by its methods' names. What is missing answers UNIMPLEMENTED. */
@@ -119,6 +121,7 @@ interface OpenCall {
   admission: Admission | undefined;
   /** Why the caller may no longer make the call. */
   withdrawal: unknown;
+  isRepeatable?: true;
 }
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
@@ -140,11 +143,11 @@ export class Calls {
     return [...this.open].filter(({ method }) => method.methodKind !== "unary").length;
   }
 
-  /** Called when the replica begins to drain. Ends watches, and streams of requests that still arrive. */
-  drainStreams(): void {
+  /** Ends watches, and streams of requests that still arrive, so that they go on at another replica. */
+  endStreams(reason: SafeOperationError): void {
     for (const each of this.open) {
-      each.drained?.abort(new DrainingError());
-      if (isWatch(each.method)) each.ended.abort(new DrainingError());
+      each.drained?.abort(reason);
+      if (isWatch(each.method)) each.ended.abort(reason);
     }
   }
 
@@ -169,7 +172,10 @@ export class Calls {
       const operationId = each.facts.get("operation_id") ?? "";
       const ofMany = hasManyChanges(each.method);
       const isOpen = isChange(each) || ofMany;
-      this.fail(each, isOpen ? new OutcomeUnknownError({ path, operationId }, refusal, ofMany) : refusal);
+      this.fail(
+        each,
+        isOpen ? new OutcomeUnknownError({ path, operationId }, refusal, ofMany || each.isRepeatable) : refusal,
+      );
     }
   }
 
@@ -216,7 +222,10 @@ export class Calls {
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
       renewal = this.scheduleRenewal(call);
       await this.dependencies.scheduler.call(method.name, async () => {
-        const output = await handler(inputOf(call), contextOf(call));
+        const output = await handler(
+          inputOf(call),
+          contextOf(call, () => Object.assign(call, { isRepeatable: true })),
+        );
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
       });
@@ -338,7 +347,11 @@ export class Calls {
   }
 }
 
-const contextOf = ({ caller, rights, admission, audit, span, facts, ended }: OpenCall): CallContext => ({
+const contextOf = (
+  { caller, rights, admission, audit, span, facts, ended }: OpenCall,
+  markRepeatable: () => void,
+): CallContext => ({
+  markRepeatable,
   caller,
   rights,
   admission,

@@ -1,6 +1,5 @@
 import type { DescService } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
-import { HealthImplementation } from "grpc-health-check";
 import type { TlsFiles } from "../../access/access.js";
 import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Config } from "../../config/config.js";
@@ -11,9 +10,10 @@ import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
 import { serveDirectly } from "./direct.js";
+import { Health } from "./health.js";
 import { ListenError } from "./listen-error.js";
 import { addReflection } from "./reflection.js";
-import { SERVICE_BY_KEY, SERVICES, type Services } from "./services.js";
+import { SERVICE_BY_KEY, type Services } from "./services.js";
 import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
 
@@ -23,9 +23,6 @@ const KEEPALIVE_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 /** Memory of one HTTP/2 session, besides the received bytes that no call has read yet (`receiveWindowBytes`). */
 const SESSION_MEGABYTES_MAX = 64;
-
-/** A name for health checks. It is NOT_SERVING while a committed change cannot be published, and all others serve. */
-const PUBLICATION = "safefile.publication";
 
 const PLAIN = grpc.ServerCredentials.createInsecure();
 
@@ -38,7 +35,10 @@ export class Server {
   /** Of all addresses but Unix sockets, whose files say who may connect. */
   private readonly credentials: grpc.ServerCredentials;
   private readonly narrowWindows: () => void;
-  private readonly health = new HealthImplementation();
+  readonly health = new Health();
+  /** The addresses of `listen`, with their ports. */
+  private readonly bound: string[] = [];
+  private shutdown: Promise<void> | undefined;
 
   constructor(
     readonly calls: Calls,
@@ -67,10 +67,8 @@ export class Server {
       this.server.addService(definitionOf(service), calls.implement(service, handlers));
       routes.push(...routesOf(service, handlers));
     }
-    this.setServing(false);
-    this.setPublished(true);
-    this.health.addToServer(this.server);
-    this.health.addToServer(this.healthServer);
+    this.health.addTo(this.server);
+    this.health.addTo(this.healthServer);
     addReflection(this.server);
     serveDirectly(this.server, calls, routes, limits.messageBytesMax);
     this.console = new ConsoleServer(calls, routes, limits, tls, onConsole);
@@ -78,7 +76,7 @@ export class Server {
 
   /** Starts to listen; returns the addresses with their ports. Throws ListenError when one cannot be used. */
   async listen(addresses: readonly string[]): Promise<string[]> {
-    const bound: string[] = [];
+    const { bound } = this;
     for (const address of addresses) bound.push(await bind(this.server, address, this.credentials));
     await this.console.listen();
     return bound;
@@ -88,18 +86,26 @@ export class Server {
     await bind(this.healthServer, address, PLAIN);
   }
 
-  setServing(serving: boolean): void {
-    const status = serving ? "SERVING" : "NOT_SERVING";
-    for (const name of ["", ...SERVICES.map((service) => service.typeName)]) this.health.setStatus(name, status);
+  /** Closes the ports for a time, or opens them again. Calls under way get `graceMs` to end. */
+  async setListening(isListening: boolean, graceMs: number): Promise<void> {
+    for (const address of this.bound.filter((each) => !each.startsWith("unix:"))) {
+      if (!isListening) this.server.drain(address, graceMs);
+      // Also before a bind, because grpc-js remembers an earlier one that has failed.
+      this.server.unbind(address);
+      if (isListening) await bind(this.server, address, this.credentials);
+    }
   }
 
-  setPublished(isPublished: boolean): void {
-    this.health.setStatus(PUBLICATION, isPublished ? "SERVING" : "NOT_SERVING");
+  /** Closes the ports and sends GOAWAY. Resolves when the calls under way have ended. */
+  goAway(): Promise<void> {
+    this.shutdown ??= new Promise((resolve) => this.server.tryShutdown(() => resolve()));
+    return this.shutdown;
   }
 
   /** Takes no new calls, and waits up to `ms` for those under way. Then it answers the rest with an error. */
   async close(ms: number): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.server.tryShutdown(() => resolve()));
+    const closed = this.goAway();
+    this.health.endWatches();
     const giveUp = (): void => {
       this.calls.answerAll(new DrainingError());
       // An immediate shutdown would drop these answers.

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
+import { waitFor } from "../../model/waiting.js";
 import type { Line } from "./line.js";
 
 /**
@@ -51,12 +52,14 @@ const sequenceOf = (id: string | undefined): number => Number.parseInt(id ?? "0"
 
 /** Reads the log of changes over one connection. */
 export class ChangesReader {
-  constructor(
-    private readonly line: Line,
-    protected readonly redis: Redis = line.redis,
-    /** Resolves when a connection of its own has opened, or has failed to. */
-    private readonly tried?: Promise<unknown>,
-  ) {}
+  /** Resolves when a connection of its own has opened, or has failed to. */
+  protected tried: Promise<unknown> | undefined;
+
+  constructor(protected readonly line: Line) {}
+
+  protected get redis(): Redis {
+    return this.line.redis;
+  }
 
   /** The end of the log; undefined while the index is missing. */
   async end(): Promise<FeedPosition | undefined> {
@@ -105,8 +108,29 @@ export class ChangesReader {
 
 /** A reader with a connection of its own, because waiting blocks the connection. */
 export class ChangesTail extends ChangesReader {
+  private own: { readonly url: string; readonly redis: Redis } | undefined;
+
+  constructor(
+    line: Line,
+    private readonly commandTimeoutMs: number,
+  ) {
+    super(line);
+  }
+
+  /** Follows the index to another server. */
+  protected override get redis(): Redis {
+    if (this.own?.url === this.line.url) return this.own.redis;
+    this.close();
+    const redis = this.line.openAnother(this.commandTimeoutMs);
+    // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
+    const settled = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
+    this.tried = waitFor(settled, this.commandTimeoutMs, undefined, false);
+    this.own = { url: this.line.url, redis };
+    return redis;
+  }
+
   close(): void {
-    this.redis.disconnect();
+    this.own?.redis.disconnect();
   }
 }
 

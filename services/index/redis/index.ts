@@ -1,9 +1,10 @@
 import { Redis, type RedisOptions } from "ioredis";
-import { IndexUnavailableError } from "../../errors/index.js";
+import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
 import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { byBytes, type FilePath, pathHash } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { retry } from "../../model/waiting.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../storage/journal/packed.js";
 import { Bounds } from "./bounds.js";
@@ -25,8 +26,11 @@ export interface IndexLimits {
   readonly requestIdKeepMs: number;
   /** About how many changes the log for watchers keeps. */
   readonly changesKeptMax: number;
+  /** How long a call waits for an index that moves to another server. */
+  readonly lockWaitMs?: number;
 }
 
+const RECOVERY_POLL_MS = 100;
 const DELETE_BATCH = 1000;
 /** Ends each heartbeat, and `ready`. Version 0.2.0 takes a value without it for one of version 0.1.0. */
 const LAYOUT_MARK = "/2";
@@ -60,7 +64,7 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * indexed. An operation that commits on top of one that is not indexed yet has that one indexed first.
  */
 export class Index {
-  private readonly line: Line;
+  readonly line: Line;
   private readonly lookUps = new LookUps((keys) => this.line.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
   /** The connection over which a rebuild of this replica has cleared the index. */
   private clearedOver: number | undefined;
@@ -102,9 +106,21 @@ export class Index {
 
   /**
    * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the index is
-   * missing or being rebuilt.
+   * missing or being rebuilt, unless it can wait for that.
    */
-  async lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
+  lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
+    return this.patiently(() => this.lookUpOnce(request, paths));
+  }
+
+  /** Repeats a read of the index while that moves to another server and is rebuilt there. */
+  patiently<T>(read: () => Promise<T>): Promise<T> {
+    if (!this.line.expectsRecovery) return read();
+    const mayPass = (error: unknown): boolean =>
+      error instanceof IndexUnavailableError && !redisFailureIn(error)?.isReply && this.line.expectsRecovery;
+    return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0 }, mayPass, read);
+  }
+
+  private async lookUpOnce(request: string, paths: readonly FilePath[]): Promise<Known> {
     const known = await this.lookUps.ask(request, paths).catch((error: unknown) => {
       this.recent.learn(undefined);
       throw error;
@@ -196,10 +212,7 @@ export class Index {
 
   /** Reads the log of changes and can wait for more. It has a connection of its own, which the caller must close. */
   followChanges(waitMsMax: number): ChangesTail {
-    const redis = this.line.openAnother(this.limits.commandTimeoutMs + waitMsMax);
-    // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
-    const tried = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
-    return new ChangesTail(this.line, redis, tried);
+    return new ChangesTail(this.line, this.limits.commandTimeoutMs + waitMsMax);
   }
 
   /** The newest revision of `path` up to which all revisions are indexed; 0 for none. */
@@ -264,9 +277,12 @@ export class Index {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
-    const found = (await this.line.carryOut(PATHS, from, to, count)) as FilePath[] | null;
-    if (!found) this.missing.emit();
-    if (!found) throw new IndexUnavailableError();
+    const found = await this.patiently(async () => {
+      const paths = (await this.line.carryOut(PATHS, from, to, count)) as FilePath[] | null;
+      if (paths) return paths;
+      this.missing.emit();
+      throw new IndexUnavailableError();
+    });
     // After Redis: a path that has left it meanwhile was packed before.
     const packed = await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count);
     return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);

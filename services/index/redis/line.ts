@@ -1,5 +1,5 @@
 import type { Redis } from "ioredis";
-import { IndexUnavailableError, redisServer } from "../../errors/index.js";
+import { IndexUnavailableError, RedisFailure, redisServer } from "../../errors/index.js";
 import { type Connect, failingFast } from "../../redis/connecting.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
@@ -7,24 +7,45 @@ import type { Script } from "./scripts.js";
 
 /** The connection of the index to Redis, and the names of its keys. */
 export class Line {
-  readonly redis: Redis;
+  redis!: Redis;
   readonly prefix: string;
   /** How often it has connected. */
   connections = 0;
-  private readonly gathering: Gathering;
-  private readonly trouble: Trouble;
+  /** Whether a failed index will soon be back, on this server or another. Calls then wait for it. */
+  expectsRecovery = false;
+  private gathering!: Gathering;
+  private trouble!: Trouble;
+  private isDetached = false;
+  private isClosed = false;
 
   constructor(
-    private readonly url: string,
+    public url: string,
     volumeId: string,
-    commandTimeoutMs: number,
+    private readonly commandTimeoutMs: number,
     private readonly onError: (error: Error) => void,
     private readonly connect: Connect,
   ) {
     this.prefix = `safefile:{${volumeId}}:`;
-    this.redis = this.open(commandTimeoutMs);
+    this.attach(url);
+  }
+
+  /** Fails all commands until `attach`, also those under way. */
+  detach(): void {
+    if (this.isDetached) return;
+    this.isDetached = true;
+    this.connections += 1;
+    this.disconnect();
+    // A frozen server would not answer an orderly close.
+    this.redis.stream?.destroy();
+  }
+
+  attach(url: string): void {
+    if (this.isClosed) return;
+    this.url = url;
+    this.isDetached = false;
+    this.redis = this.open(this.commandTimeoutMs);
     this.gathering = new Gathering(this.redis);
-    this.trouble = new Trouble(redisServer(url), this.redis, onError);
+    this.trouble = new Trouble(redisServer(url), this.redis, this.onError);
     this.redis.on("connect", () => {
       this.connections += 1;
     });
@@ -45,6 +66,7 @@ export class Line {
 
   /** Runs `call`, and turns any failure of Redis into INDEX_UNAVAILABLE. */
   async ask<T>(call: (redis: Redis, key: (name: string) => string) => Promise<T>): Promise<T> {
+    if (this.isDetached) throw new IndexUnavailableError(new RedisFailure(redisServer(this.url), "CLOSED"));
     try {
       return await call(this.redis, this.key);
     } catch (error) {
@@ -64,6 +86,11 @@ export class Line {
   }
 
   close(): void {
+    this.isClosed = true;
+    this.disconnect();
+  }
+
+  private disconnect(): void {
     this.redis.removeAllListeners("error").on("error", () => undefined);
     this.redis.disconnect();
   }

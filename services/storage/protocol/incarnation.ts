@@ -21,6 +21,8 @@ const Identity = z.object({
   format: z.number().optional(),
   /** The features that it knows; missing up to version 0.3.0. */
   features: z.array(z.string()).optional(),
+  /** Whether it follows the index to another Redis server; missing up to version 0.4.0. */
+  followsIndex: z.boolean().optional(),
 });
 
 /**
@@ -91,7 +93,7 @@ export class Incarnation {
 
   /** False if the directory of `name` is gone. */
   private async identify(name: Name): Promise<boolean> {
-    const identity = JSON.stringify({ ...this.host.identity, format: VERSION, features: FEATURES });
+    const identity = JSON.stringify({ ...this.host.identity, format: VERSION, features: FEATURES, followsIndex: true });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
     } catch (error) {

@@ -28,7 +28,7 @@ async function start(t: TestContext, config = CONFIG) {
   const open = async (root: string, tamper: Tamper = {}, kind: VolumeKind = "local") => {
     const volume = await PosixVolume.open(root, kind, assert.ifError);
     world.cleanup.defer(() => volume.close());
-    return await KeySpace.open(tampered(volume, tamper), config, openIndex);
+    return await KeySpace.open(tampered(volume, tamper), config, [openIndex]);
   };
   /** Begins a replica's work as `Replica` does. */
   const serve = async (root: string, tamper: Tamper = {}) => {

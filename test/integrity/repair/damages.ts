@@ -36,6 +36,7 @@ export const KINDS: Readonly<Record<string, { readonly names: string; readonly i
   verification: { names: "verification" },
   report: { names: "reports/.*", isAll: true },
   clock: { names: "clock/.*", isAll: true },
+  redis: { names: "redis/.*", isAll: true },
   reserve: { names: "reserve.*", isAll: true },
 };
 

@@ -1,0 +1,97 @@
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { beatMs, membersOf } from "../../storage/journal/members.js";
+import { identityOf } from "../../storage/protocol/incarnation.js";
+import { orFromReserve } from "../../volume/spending.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
+
+const DIRECTORY = "redis";
+const CONNECTED = "connected.";
+const EPOCH = /^index\.[0-9]{10}\.[0-9a-f]{16}$/;
+/** A replica that has missed this many heartbeats has no say. */
+const BEATS_MISSED_MAX = 3;
+
+/** What is known of the other replicas that run. */
+export interface PeerSummary {
+  readonly count: number;
+  /** The newest heartbeat of those that reach the index and a majority of the lock servers; 0 if none does. */
+  readonly connectedMs: number;
+  /** One of them is older than version 0.5, and so uses the first Redis server whatever the others do. */
+  readonly isAnyOld: boolean;
+}
+
+/**
+ * What replicas tell each other about Redis, by empty files below `.safefile/redis/`. The volume is the one thing that
+ * they still share when Redis fails.
+ *
+ * - `connected.<incarnation>`: that replica reaches Redis. It reports a loss by an unlink, which works on a full volume.
+ * - `index.<number>.<nonce>`: an epoch of the index's placement. The highest name counts.
+ */
+export class Peers {
+  private isMarked = false;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly own: IncarnationId,
+    private readonly heartbeatMs: number,
+  ) {}
+
+  async summary(): Promise<PeerSummary> {
+    const { volume, own } = this;
+    const names = await this.names();
+    // Both times are by the clock of the volume.
+    const sinceMs = (await beatMs(volume, own)) - BEATS_MISSED_MAX * this.heartbeatMs;
+    const summary = { count: 0, connectedMs: 0, isAnyOld: false };
+    for (const id of await membersOf(volume)) {
+      const lastMs = await beatMs(volume, id);
+      if (id === own || lastMs < sinceMs) continue;
+      const identity = await identityOf(volume, id);
+      summary.count += 1;
+      if (names.includes(CONNECTED + id)) summary.connectedMs = Math.max(summary.connectedMs, lastMs);
+      summary.isAnyOld ||= identity !== undefined && !identity.followsIndex;
+    }
+    return summary;
+  }
+
+  async setConnected(isConnected: boolean): Promise<void> {
+    if (isConnected === this.isMarked) return;
+    if (isConnected) await this.removeMarksOfEnded();
+    await (isConnected ? this.create(CONNECTED + this.own) : this.remove(CONNECTED + this.own));
+    this.isMarked = isConnected;
+  }
+
+  /** The newest epoch; "" while the index has never moved. */
+  async epoch(): Promise<string> {
+    return (await this.epochs()).at(-1) ?? "";
+  }
+
+  async publish(epoch: string): Promise<void> {
+    await orFromReserve(() => this.create(epoch));
+    for (const name of [".", DIRECTORY]) await this.volume.syncDirectory(this.volume.control(name));
+    for (const older of await this.epochs()) if (older < epoch) await this.remove(older);
+  }
+
+  private async removeMarksOfEnded(): Promise<void> {
+    // The marks come first: a replica is a member before it has one.
+    const marked = (await this.names()).map((name) => name.slice(CONNECTED.length)).filter(isIncarnationId);
+    const members = await membersOf(this.volume);
+    for (const id of marked) if (!members.includes(id)) await this.remove(CONNECTED + id);
+  }
+
+  private async epochs(): Promise<string[]> {
+    return (await this.names()).filter((name) => EPOCH.test(name)).sort();
+  }
+
+  private async names(): Promise<string[]> {
+    return (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
+  }
+
+  private async create(name: string): Promise<void> {
+    const { volume } = this;
+    await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
+    await succeeded(volume.createWith(volume.control(`${DIRECTORY}/${name}`), "", false), ["EEXIST"]);
+  }
+
+  private async remove(name: string): Promise<void> {
+    await succeeded(this.volume.unlink(this.volume.control(`${DIRECTORY}/${name}`)), ["ENOENT"]);
+  }
+}

@@ -1,0 +1,98 @@
+import type { Logger } from "pino";
+import type { Config } from "../config/config.js";
+import { CutOffError, meaningOf } from "../errors/index.js";
+import { pause, until, within } from "../model/waiting.js";
+import { codeOf, ignoreRefusal } from "../volume/volume.js";
+import type { Components } from "./assembly.js";
+import type { ReplicaState } from "./state.js";
+
+/** How long a drain waits to learn whether other replicas run. Without an answer it assumes that they do. */
+const PEERS_MS_MAX = 250;
+/** Changes that crossed the GOAWAY on the wire are still taken for this long. */
+const IN_FLIGHT_MS = 100;
+
+const CONNECT_POLL_MS = 50;
+
+/** Tells callers and balancers whether to use this replica: by health, by GOAWAY, and by ending what can go on elsewhere. */
+export class Availability {
+  /** From the end of the recovery until the drain. */
+  isServing = false;
+  /** Whether the server of the index took the last heartbeat. A full one answers probes, but takes no write. */
+  private indexTakesWrites = true;
+  private storeFailure: unknown;
+  private beats = 0;
+  private wasCutOff = false;
+
+  constructor(
+    private readonly components: Components,
+    private readonly state: ReplicaState,
+    private readonly config: Config,
+    private readonly log: Logger,
+  ) {}
+
+  /** Brings health up to date. */
+  report(): void {
+    const { server, placement, engine } = this.components;
+    const hasVolume = this.state.volumeAnswers && meaningOf(codeOf(this.storeFailure) ?? "") !== "disconnected";
+    const storeReads = this.state.hasRecovered && hasVolume && this.storeFailure === undefined;
+    // A Redis that is away for all replicas leaves them serving, so that reads go on.
+    const serving = this.isServing && hasVolume && !placement.isCutOff;
+    const hasRedis = placement.isConnected && this.indexTakesWrites;
+    const takesChanges = serving && storeReads && hasRedis && engine.incarnation.hasEntered && !this.state.refusal();
+    server.health.set({ serving, takesChanges, storeReads });
+  }
+
+  /** Every read of the history begins with the manifest. */
+  async checkStore(): Promise<void> {
+    const [read] = await Promise.allSettled([this.components.engine.archive.manifests.current()]);
+    this.storeFailure = read.status === "rejected" ? read.reason : undefined;
+  }
+
+  /** Resolves once this replica has found the index. If its server is away, the index moves first. */
+  async connect(): Promise<void> {
+    const { placement, engine } = this.components;
+    await until({ pauseMs: CONNECT_POLL_MS }, async () => {
+      await placement.check().catch(ignoreRefusal);
+      return placement.isConnected && engine.index.line.redis.status === "ready";
+    });
+  }
+
+  async beatInRedis(): Promise<void> {
+    const { engine, notices } = this.components;
+    try {
+      await engine.index.beat(engine.incarnation.id, ++this.beats, 2 * this.config.incarnationDeadMs);
+    } catch (error) {
+      this.indexTakesWrites = false;
+      notices.indexAway(error);
+      throw error;
+    }
+    this.indexTakesWrites = true;
+    notices.indexAnswers();
+  }
+
+  async checkRedis(): Promise<void> {
+    const { placement, server, restores, capturing, treeJobs } = this.components;
+    await placement.check();
+    const { isCutOff } = placement;
+    if (!this.isServing || isCutOff === this.wasCutOff) return;
+    this.report();
+    if (isCutOff) this.log.error("this replica has lost Redis, which others reach; it sends its callers to them");
+    else this.log.info("this replica is no longer cut off from Redis");
+    // A proxy such as nginx asks for no health, and leaves a replica only when its port is closed.
+    if (this.config.front === "trusted") await server.setListening(!isCutOff, this.config.drainMs);
+    if (isCutOff) server.calls.endStreams(new CutOffError());
+    for (const jobs of [restores, capturing.jobs, treeJobs]) jobs.setYielding(isCutOff);
+    this.wasCutOff = isCutOff;
+  }
+
+  /** The first step of a drain. The only replica of a volume keeps its port, since its readers have nowhere to go. */
+  async sendCallersAway(): Promise<void> {
+    const { server, peers } = this.components;
+    this.isServing = false;
+    this.report();
+    const others = await within(PEERS_MS_MAX, peers.summary()).catch(() => undefined);
+    if (others?.count === 0) return;
+    void server.goAway();
+    await pause(IN_FLIGHT_MS);
+  }
+}
