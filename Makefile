@@ -137,8 +137,14 @@ test-nfs: build ## two hosts on a real NFS client of the kernel: kills, a restar
 	@$(redis) && scripts/test-nfs.sh
 
 # MINUTES (1) for each, CALLERS (10), PATHS (6), KILL_SECONDS (6) between two kills. Needs Go.
+# FAILOVER=1 takes the cluster and the events of `make availability` instead, and needs what that needs.
 linear: build ## record RUNS histories of callers at two replicas that are killed in turn, and judge whether they are linearizable
 	@$(redis) && exec node --enable-source-maps dist/test/linear/main.js
+
+# Needs root and nftables. test/availability/main.ts has the variables, such as NGINX=1.
+.PHONY: availability
+availability: build ## programs in all languages work on while replicas and Redis servers fail; prints what they notice
+	@$(redis) && exec node --enable-source-maps dist/test/availability/main.js
 
 sim: build ## simulate replicas, mishaps and power cuts from SEEDS seeds FROM one on
 	@exec node --enable-source-maps dist/test/sim/main.js

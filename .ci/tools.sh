@@ -5,7 +5,7 @@ declare -A package_of=([mkfs.xfs]=xfsprogs [mkfs.btrfs]=btrfs-progs [strace]=str
   [glusterd]=glusterfs-server [glusterfs]=glusterfs-client [gluster]=glusterfs-cli
   [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd [ceph-mds]=ceph-mds [ceph-fuse]=ceph-fuse [ceph]=ceph-common
   [zsh]=zsh [fish]=fish [fusermount]=fuse3 [sqlite3]=sqlite3
-  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync)
+  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync [nft]=nftables)
 
 install_packages() {
   local tool missing=()

@@ -23,6 +23,7 @@ jobs:
             client-installs,
             installs,
             clients,
+            availability,
             plants,
             versions,
             nfs,

@@ -12,6 +12,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   "client-installs": ["test/install/clients"],
   installs: ["test/install/"],
   clients: ["test/conformance/"],
+  availability: ["test/availability/"],
   plants: ["test/plants/"],
   versions: ["test/formats/", "test/redis/upgrade", "test/clients/previous"],
   nfs: ["test/network/nfs"],

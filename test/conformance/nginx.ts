@@ -22,19 +22,19 @@ export const MANUAL_SETTINGS = codeOf(PAGE, "upstream safefile");
 /** The same server without its limits and timeouts, as people first set it up. */
 export const DEFAULT_SETTINGS = MANUAL_SETTINGS.replace(/^ *(client_|send_|grpc_(?!pass)|http2_|keepalive_).*\n/gm, "");
 
-/** Starts nginx before two replicas, and returns its address. Only addresses and file names of `settings` are changed. */
+/** Starts nginx before the replicas, and returns its address. Only addresses and file names of `settings` are changed. */
 export async function startNginx(
   cleanup: Cleanup,
   settings: string,
   authority: Authority,
-  [a, b]: readonly [string, string],
+  replicas: readonly string[],
 ): Promise<string> {
   const directory = await tempDir(cleanup);
   const address = `127.0.0.1:${await freePort()}`;
   const { cert, key } = authority.issueForServer();
   const site = settings
-    .replace("10.0.0.1:7420", a)
-    .replace("10.0.0.2:7420", b)
+    .replace(/^.*10\.0\.0\.2:7420.*\n/m, "")
+    .replace(/^.*10\.0\.0\.1:7420.*\n/m, (line) => replicas.map((each) => line.replace("10.0.0.1:7420", each)).join(""))
     .replace("listen 443 ", `listen ${address} `)
     .replace(/\S+\/server\.pem/, cert)
     .replace(/\S+\/server\.key/, key)

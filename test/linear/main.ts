@@ -4,7 +4,9 @@
  * each that is not linearizable.
  */
 import { mkdir } from "node:fs/promises";
+import { enterOwnNetwork } from "../availability/network.js";
 import { Cleanup } from "../support/cleanup.js";
+import { recordFailover } from "./failover.js";
 import { Judge } from "./judge.js";
 import { record } from "./record.js";
 
@@ -16,6 +18,7 @@ const recording = {
   killSeconds: number("KILL_SECONDS", 6),
 };
 const runs = number("RUNS", 1);
+const isFailover = process.env.FAILOVER === "1";
 const KEPT = ".tools/histories";
 const JUDGE_SECONDS_MAX = 300;
 
@@ -25,14 +28,17 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 async function run(judge: Judge, number: number): Promise<boolean> {
   const cleanup = new Cleanup();
   try {
-    const { history, kills, warmed, failures, misheard, gaps } = await record(cleanup, recording);
+    const { history, kills, warmed, failures, misheard, gaps } = await (isFailover ? recordFailover : record)(
+      cleanup,
+      recording,
+    );
     const name = `${KEPT}/${new Date().toISOString().replaceAll(":", "")}`;
     await history.save(`${name}.jsonl`);
     const verdict = judge.judge(history, { seconds: JUDGE_SECONDS_MAX, picture: `${name}.html` });
     const failed = [...failures].map(([reason, count]) => `${count} ${reason}`).join(", ") || "none";
     const { length } = history.calls;
     say(
-      `run ${number}: ${length} calls, ${history.grouped} changes joined a group, ${kills} kills, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
+      `run ${number}: ${length} calls, ${history.grouped} changes joined a group, ${kills} ${isFailover ? "events" : "kills"}, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
     );
     if (!verdict.isLinearizable) say(verdict.reasons);
     for (const problem of misheard) say(problem);
@@ -47,6 +53,7 @@ if (typeof judge === "string") {
   process.stderr.write(`${judge}\n`);
   process.exit(1);
 }
+if (isFailover) enterOwnNetwork();
 await mkdir(KEPT, { recursive: true });
 let bad = 0;
 for (let number = 1; number <= runs; number++) if (!(await run(judge, number))) bad += 1;

@@ -56,9 +56,24 @@ export interface Recorded {
 
 /** Lets callers change and read a few files through two replicas, which retire batons and are killed in turn. */
 export async function record(cleanup: Cleanup, recording: Recording): Promise<Recorded> {
-  const { seconds, callers, paths, killSeconds } = recording;
   const cluster = await Cluster.start(cleanup, 2, { ...RETIRING, ...recording.config }, recording.places);
-  const clients = () => cluster.clients;
+  const { mishaps = KILLS } = recording;
+  const disturb = async (done: AbortSignal) => {
+    const happened = await happenInTurn(cluster, mishaps, recording, done);
+    await answering(cluster);
+    return happened;
+  };
+  return { ...(await recordAt(cleanup, recording, cluster, disturb)), cluster };
+}
+
+/** Records the callers of `site` for as long as `disturb` takes. */
+export async function recordAt(
+  cleanup: Cleanup,
+  { callers, paths }: Recording,
+  site: Pick<Cluster, "volume" | "clients">,
+  disturb: (done: AbortSignal) => Promise<Happened[]>,
+): Promise<Omit<Recorded, "cluster">> {
+  const clients = () => site.clients;
   const names = Array.from({ length: paths }, (_, at) => `file-${at}`);
   const [done, end] = [new AbortController(), new AbortController()];
   cleanup.defer(() => {
@@ -73,16 +88,14 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
   await begun.promise;
 
   const history = new History();
-  const resting = new Resting(cluster.volume, names);
+  const resting = new Resting(site.volume, names);
   const all = Array.from({ length: callers }, (_, at) => new Caller(at, clients, names, history));
   const work = Promise.all([resting.run(done.signal), ...all.map((caller) => caller.run(done.signal, resting))]);
   work.catch(() => done.abort());
-  const { mishaps = KILLS } = recording;
-  const happened = await happenInTurn(cluster, mishaps, { seconds, killSeconds }, done.signal);
+  const happened = await disturb(done.signal);
   await resting.warmedAgain(0, done.signal);
   done.abort();
   await work;
-  await answering(cluster);
   const misheard = await watched.problems(names);
   end.abort();
   await watching;
@@ -94,7 +107,6 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
   const { warmed } = resting;
   return {
     history,
-    cluster,
     paths: names,
     kills: happened.length,
     warmed,

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { SafefileClient } from "@safefile/client";
+import { until } from "../../services/model/waiting.js";
+import { releasedVersion } from "../redis/first-version.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+
+export const THREE = [0, 1, 2] as const;
+
+/** Where a replica listens, and by which address it reaches Redis. So its packets can be told from the others'. */
+export const hostOf = (replica: number): string => `127.0.1.${replica + 1}`;
+export const redisHostOf = (replica: number): string => `127.0.2.${replica + 1}`;
+const redisPortOf = (server: number): number => 6380 + server;
+
+/** Three replicas of an ordinary user, and three Redis servers. Their ports are fixed, so it needs its own network. */
+export class Site {
+  readonly addresses = THREE.map((at) => `${hostOf(at)}:7420`);
+  readonly replicas: Replica[] = [];
+  readonly redis: Redis[] = [];
+
+  private constructor(
+    readonly cleanup: Cleanup,
+    readonly volume: string,
+    private readonly config: Readonly<Record<string, unknown>>,
+  ) {}
+
+  /** With `isOld`, the replicas are of version 0.4.0 until they restart. */
+  static async start(cleanup: Cleanup, config: object, isOld: boolean): Promise<Site> {
+    const main = isOld ? await releasedVersion(cleanup, "0.4.0") : undefined;
+    assert(main || !isOld, "version 0.4.0 is built from the git history, which this checkout lacks");
+    const site = new Site(cleanup, await tempVolume(cleanup), { ...config });
+    giveToOrdinaryUser(site.volume);
+    for (const at of THREE) await site.startRedis(at);
+    for (const at of THREE) await site.startReplica(at, main);
+    return site;
+  }
+
+  async startRedis(at: number): Promise<void> {
+    const args = ["--bind", "127.0.0.1", ...THREE.map(redisHostOf), "--protected-mode", "no"];
+    this.redis[at] = await startRedis({ cleanup: this.cleanup, port: redisPortOf(at), args });
+  }
+
+  async startReplica(at: number, main?: string): Promise<void> {
+    const { cleanup, volume, config } = this;
+    const redis = THREE.map((server) => `redis://${redisHostOf(at)}:${redisPortOf(server)}`);
+    const env = { SAFEFILE_LISTEN: this.addresses[at]! };
+    this.replicas[at] = await startReplica({
+      cleanup,
+      volume,
+      redis,
+      config,
+      env,
+      uid: ORDINARY_USER.uid,
+      ...(main && { main }),
+    });
+  }
+
+  /** Waits until each replica takes changes. */
+  async untilHealthy(): Promise<void> {
+    for (const address of this.addresses) {
+      const client = new SafefileClient({ address });
+      const takesChanges = async () => (await client.health().catch(() => undefined))?.takesChanges;
+      const isHealthy = await until({ pauseMs: 100, msMax: 60_000 }, takesChanges);
+      client.close();
+      assert(isHealthy, `${address} takes no changes, although all parts are back`);
+    }
+  }
+
+  /** A client of all replicas, which begins with the one at `first`. */
+  connect(first = 0): SafefileClient {
+    const client = new SafefileClient({ addresses: THREE.map((at) => this.addresses[(first + at) % THREE.length]!) });
+    this.cleanup.defer(() => client.close());
+    return client;
+  }
+}
