@@ -2,6 +2,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "preact/hooks";
 import {
   type GetWaitGraphResponse,
+  type ListLocksResponse,
   type Lock,
   LockMode,
   type LockOwner,
@@ -21,6 +22,9 @@ import { Badge, PathLink, Time } from "../parts/text.js";
 const EVERY_MS = 2_000;
 const TARGETS_MAX = 5;
 
+const locksOf = (pages: readonly ListLocksResponse[]): Lock[] =>
+  pages.flatMap((page) => page.locks.flatMap(({ lock }) => lock ?? []));
+
 export function Locks() {
   const held = usePages("", (pageToken, signal) => locks.listLocks({ pageToken }, { signal }), { everyMs: EVERY_MS });
   const graph = useQuery("", (signal) => locks.getWaitGraph({}, { signal }), EVERY_MS);
@@ -34,17 +38,17 @@ export function Locks() {
     <>
       <PageHead title="Locks">The locks of clients and the leases of operations, at all replicas.</PageHead>
       <Card title="Who waits for whom">
-        <Loaded query={graph}>{(data) => <Waits graph={data} />}</Loaded>
+        <Loaded query={graph}>{(data) => <Waits graph={data} held={locksOf(held.data ?? [])} />}</Loaded>
       </Card>
       <Card title="Held now">
         <Loaded query={held}>
           {(pages) => (
             <Table
-              rows={pages.flatMap((page) => page.locks.flatMap(({ lock }) => lock ?? []))}
+              rows={locksOf(pages)}
               keyOf={(lock) => lock.lockId}
               columns={{
                 Paths: (lock) => <Targets lock={lock} />,
-                Holder: (lock) => <Owner owner={lock.owner} />,
+                Holder: (lock) => <Owner owner={lock.owner} lock={lock} />,
                 Since: (lock) => <Time at={lock.acquireTime} />,
                 "Ends in": (lock) => lock.remaining && duration(durationMs(lock.remaining)),
                 Waiting: (lock) => count(lock.waiters),
@@ -66,8 +70,17 @@ export function Locks() {
   );
 }
 
-function Waits({ graph: { parties, edges, cycles, snapshotTime, truncated } }: { graph: GetWaitGraphResponse }) {
+/** The lock that a party's call has acquired, if its trace has only one. The graph lacks lock ids and identities. */
+function lockOf(party: LockOwner | undefined, held: readonly Lock[]): Lock | undefined {
+  if (!party?.traceId || party.operationId) return undefined;
+  const found = held.filter(({ owner }) => owner?.traceId === party.traceId && owner.name === party.name);
+  return found.length === 1 ? found[0] : undefined;
+}
+
+function Waits({ graph, held }: { graph: GetWaitGraphResponse; held: readonly Lock[] }) {
+  const { parties, edges, cycles, snapshotTime, truncated } = graph;
   const owners = new Map(parties.map(({ partyId, owner }) => [partyId, owner]));
+  const holder = (owner: LockOwner | undefined) => <Owner owner={owner} lock={lockOf(owner, held)} />;
   const deadlocked = new Set(cycles.flatMap(({ partyIds }) => partyIds));
   return (
     <>
@@ -78,7 +91,7 @@ function Waits({ graph: { parties, edges, cycles, snapshotTime, truncated } }: {
         keyOf={(edge) => `${edge.waiterPartyId} ${edge.holderPartyId} ${edge.target?.path}`}
         columns={{
           Caller: (edge) => <Owner owner={owners.get(edge.waiterPartyId)} />,
-          "Waits for": (edge) => <Owner owner={owners.get(edge.holderPartyId)} />,
+          "Waits for": (edge) => holder(owners.get(edge.holderPartyId)),
           "To get": (edge) => edge.target && <Target target={edge.target} />,
           "So far": (edge) => (
             <Badge tone={deadlocked.has(edge.waiterPartyId) ? "bad" : "warn"}>
@@ -94,12 +107,19 @@ function Waits({ graph: { parties, edges, cycles, snapshotTime, truncated } }: {
   );
 }
 
-const Owner = ({ owner }: { owner: LockOwner | undefined }) => (
-  <div>
-    <strong>{visible(owner?.name ?? "") || (owner?.operationId ? "A change" : "A client")}</strong>
-    <small>{visible(owner?.identity ?? "")}</small>
-  </div>
-);
+/** An owner without a name is shown by an id that the commands and the traces have, too. */
+function Owner({ owner, lock }: { owner: LockOwner | undefined; lock?: Lock | undefined }) {
+  const { name = "", identity = "", operationId = "", traceId = "" } = lock?.owner ?? owner ?? {};
+  const isOperation = operationId !== "" && !lock?.clientLock;
+  const kind = isOperation ? "Operation" : lock?.clientLock === false ? "Safefile job" : "Unnamed caller";
+  const id = isOperation ? operationId : lock ? `lock ${lock.lockId}` : traceId && `trace ${traceId}`;
+  return (
+    <div>
+      <strong>{visible(name) || kind}</strong>
+      <small>{visible([identity, !name && id].filter(Boolean).join(" · "))}</small>
+    </div>
+  );
+}
 
 const Target = ({ target: { path, scope, mode } }: { target: LockTarget }) => (
   <div>
