@@ -10,6 +10,7 @@ import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
 import { type Gauges, ReportRecorder } from "../monitoring/report/recorder.js";
 import { type RedisState, Reports, type Sources } from "../monitoring/report/reports.js";
+import { Roster } from "../monitoring/report/roster.js";
 import { Windows } from "../monitoring/report/windows.js";
 import { exportFailures } from "../monitoring/telemetry/export-failures.js";
 import { onExport } from "../monitoring/telemetry/gauges.js";
@@ -46,6 +47,9 @@ export class Monitoring {
   private readonly recorder: ReportRecorder;
   private readonly webhook: Webhook | undefined;
   private isClosed = false;
+  private address: string | undefined;
+  private redisUnreachable: string[] = [];
+  private readonly pings = new Probe(() => this.redis());
 
   constructor(
     private readonly parts: Monitored,
@@ -84,7 +88,12 @@ export class Monitoring {
       format: () => openFormat(volume),
       incarnations,
     };
-    this.reports = new Reports(sources, new Windows(pages), 2 * config.reportMs + config.incarnationDeadMs);
+    this.reports = new Reports(
+      sources,
+      new Windows(pages),
+      new Roster(pages),
+      2 * config.reportMs + config.incarnationDeadMs,
+    );
     const outside = {
       ...parts.dependencies,
       incarnations,
@@ -105,15 +114,19 @@ export class Monitoring {
 
   /** They begin before the volume is recovered, so that other replicas show a long recovery. */
   get chores() {
-    const { recorder, webhook } = this;
+    const { webhook } = this;
     return {
-      "writing the figures of the report": () => recorder.tick(),
+      "writing the figures of the report": () => this.tick(),
       "the check of certificates, issuers and exports": () => this.lookAtDependencies(),
       "the search for events of the webhook": webhook && (() => webhook.tick()),
     };
   }
 
-  start(): void {
+  /** `addresses` are those at which the replica listens. */
+  start(addresses: readonly string[]): void {
+    const { host } = this.parts.engine.incarnation.host.identity;
+    const address = addresses.find((each) => !each.startsWith("unix:")) ?? addresses[0];
+    this.address = address?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, host);
     this.parts.certificates.look();
   }
 
@@ -129,6 +142,12 @@ export class Monitoring {
     if (!hasRecovered || !volumeAnswers) return;
     const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
     await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
+  }
+
+  private tick(): Promise<void> {
+    // Not awaited: a Redis server that hangs must not make this replica look silent.
+    if (this.state === "SERVING") void this.pings.read();
+    return this.recorder.tick();
   }
 
   private async lookAtDependencies(): Promise<void> {
@@ -148,6 +167,8 @@ export class Monitoring {
     const { writer, checkpointer, pipeline, leases, scheduler } = this.parts.engine;
     return {
       state: this.state,
+      address: this.address,
+      redisUnreachable: this.redisUnreachable,
       journalBytes: writer.end.bytes,
       replayBytes: checkpointer.replayBytes,
       operations: pipeline.size,
@@ -157,10 +178,16 @@ export class Monitoring {
     };
   }
 
-  private redis(): Promise<RedisState[]> {
-    const { redisUrls, indexUrl = redisUrls[0]! } = this.config;
+  /** The server that holds the index now. */
+  private get indexUrl(): string {
+    return this.parts.engine.index.line.url;
+  }
+
+  private async redis(): Promise<RedisState[]> {
+    const { indexUrl } = this;
+    const { redisUrls } = this.config;
     const { redis, engine } = this.parts;
-    return Promise.all(
+    const servers = await Promise.all(
       [...new Set([...redisUrls, indexUrl])].map(async (url) => {
         const latencyMs = await within(PING_MS_MAX, redis.ping(url)).catch(() => undefined);
         const voter = engine.leases.quorum.servers[redisUrls.indexOf(url)];
@@ -168,5 +195,9 @@ export class Monitoring {
         return { address: redisServer(url), role, isVoting: latencyMs !== undefined && !!voter?.isVoting, latencyMs };
       }),
     );
+    // A replica that starts may not have connected yet.
+    if (this.parts.state.hasRecovered)
+      this.redisUnreachable = servers.filter(({ latencyMs }) => latencyMs === undefined).map(({ address }) => address);
+    return servers;
   }
 }

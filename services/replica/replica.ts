@@ -153,7 +153,7 @@ export class Replica implements ReplicaState {
     // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
-    this.components.monitoring.start();
+    this.components.monitoring.start(addresses);
     this.components.notices.publication.subscribe((published) => server.health.set({ published }));
     // A volume that was made with a later format has never admitted version 0.1.0.
     if (await isFromFormat1(engine.volume))

@@ -215,13 +215,17 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
   await step("sees the replicas, Redis, and the report's figures in charts", async () => {
     await tab.follow("Cluster");
     await tab.follow("15 min");
-    for (const { replica } of [served, other]) await tab.sees("Serving", tab.row(replica.incarnation));
+    for (const { replica } of [served, other]) await tab.sees("Serving", tab.row(replica.address));
     await tab.sees("Answers", tab.row(new URL(redis.url).host));
     await eventually(async () => {
       const { activity } = await served.ops.call(AdminService.method.getReport, { window: { seconds: 900n } });
       const { succeeded, rejected, failed } = activity!.operations!;
       assert.equal(
-        await page.getByRole("definition").first().textContent(),
+        await page
+          .locator(".figure", { hasText: /^Operations/ })
+          .getByRole("definition")
+          .first()
+          .textContent(),
         (succeeded + rejected + failed).toLocaleString("en"),
       );
     });

@@ -1,6 +1,6 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { Activity, DurationSummary, GetReportResponse } from "#gen/admin_service_pb.js";
-import { duration, msOf, rounded } from "../parts/format.js";
+import { bytes, duration, msOf, rounded } from "../parts/format.js";
 import { Chart, type ChartProps } from "./chart.js";
 
 const MiB = 1024 * 1024;
@@ -17,10 +17,10 @@ export function Charts({ report: { series, step, snapshotTime } }: { report: Get
       return activity?.uptimeSeconds ? value(activity, Math.max(1, lengthMs / 1_000)) : null;
     });
   const rate = (field: "succeeded" | "rejected" | "failed") =>
-    line(({ operations }, seconds) => (60 * Number(operations?.[field] ?? 0)) / seconds);
+    line(({ calls }, seconds) => (60 * Number(calls?.[field] ?? 0)) / seconds);
   const charts: Omit<ChartProps, "timesMs">[] = [
     {
-      title: "Operations a minute",
+      title: "Calls a minute",
       lines: { Succeeded: rate("succeeded"), Rejected: rate("rejected"), Failed: rate("failed") },
       format: rounded,
     },
@@ -65,4 +65,4 @@ export function Charts({ report: { series, step, snapshotTime } }: { report: Get
   );
 }
 
-const mebibytes = (value: number): string => `${rounded(value)} MiB`;
+const mebibytes = (value: number): string => (value < 1 ? bytes(Math.round(value * MiB)) : `${rounded(value)} MiB`);

@@ -1,9 +1,9 @@
 import { Lock } from "lucide-preact";
 import {
   type GetReportResponse,
-  type RedisReport,
   type ReplicaReport,
   ReplicaState,
+  type ResultSummary,
   type VolumeReport,
 } from "#gen/admin_service_pb.js";
 import { admin } from "../data/api.js";
@@ -16,6 +16,7 @@ import { Table } from "../parts/table.js";
 import { Badge, Time, type Tone } from "../parts/text.js";
 import { Charts } from "./charts.js";
 import { MirrorCard } from "./mirror.js";
+import { OutageText } from "./outage.js";
 
 const WINDOW_MINUTES = Object.entries({ "15 min": 15, Hour: 60, "6 hours": 360, Day: 1_440, Week: 10_080 });
 
@@ -51,6 +52,11 @@ export function Cluster({ args }: { args: Arguments }) {
       <Loaded query={query}>
         {(report) => (
           <>
+            {report.availability?.outages.map((outage) => (
+              <Notice key={outage.incarnation || outage.address} tone="bad">
+                <OutageText outage={outage} />
+              </Notice>
+            ))}
             {report.incidentsUnresolved > 0 && (
               <Notice tone="bad">
                 <a href={linkTo("incidents", { only: "open" })}>
@@ -68,7 +74,7 @@ export function Cluster({ args }: { args: Arguments }) {
             <Charts report={report} />
             <Replicas replicas={report.replicas} />
             <div class="pair">
-              <RedisServers servers={report.redis} />
+              <RedisServers report={report} />
               {report.volume && <Volume volume={report.volume} />}
             </div>
           </>
@@ -78,16 +84,26 @@ export function Cluster({ args }: { args: Arguments }) {
   );
 }
 
-function Figures({ report: { activity, locksHeld, locksWaiting } }: { report: GetReportResponse }) {
-  const { succeeded = 0n, rejected = 0n, failed = 0n, successRate } = activity?.operations ?? {};
+function Results({ title, results }: { title: string; results: ResultSummary | undefined }) {
+  const { succeeded = 0n, rejected = 0n, failed = 0n, successRate } = results ?? {};
+  return (
+    <Figure title={title} value={count(succeeded + rejected + failed)}>
+      {count(failed)} failed, {count(rejected)} rejected
+      {successRate !== undefined && <div>{percent(successRate)} success</div>}
+    </Figure>
+  );
+}
+
+/** A call that is refused before its operation begins, as by a draining replica, fails only as a call. */
+function Figures({ report: { activity, incidents, locksHeld, locksWaiting } }: { report: GetReportResponse }) {
   const times = activity?.calls?.duration;
+  const [deaths, recoveries] = [incidents.REPLICA_DEAD ?? 0n, activity?.recoveries ?? 0n];
   return (
     <dl class="figures">
-      <Figure title="Operations" value={count(succeeded + rejected + failed)}>
-        {bytes(activity?.writtenBytes ?? 0)} written
-      </Figure>
-      <Figure title="Success rate" value={percent(successRate)}>
-        {count(failed)} failed, {count(rejected)} rejected
+      <Results title="Calls" results={activity?.calls} />
+      <Results title="Operations" results={activity?.operations} />
+      <Figure title="Written" value={bytes(activity?.writtenBytes ?? 0)}>
+        Committed contents
       </Figure>
       <Figure title="Median response" value={times?.count ? duration(times.p50Ms) : "–"}>
         {times?.count ? `p99 ${duration(times.p99Ms)}` : "No calls"}
@@ -95,8 +111,9 @@ function Figures({ report: { activity, locksHeld, locksWaiting } }: { report: Ge
       <Figure title="Lock contention" value={percent(activity?.contentionRate)}>
         {count(locksHeld)} held, {count(locksWaiting)} waiting
       </Figure>
-      <Figure title="Recoveries" value={count(activity?.recoveries ?? 0)}>
-        {activity?.recoveries ? `${percent(activity.recoveryRate)} with a certain outcome` : "None was needed"}
+      <Figure title="Recoveries" value={count(deaths + recoveries)}>
+        {counted(deaths, "dead replica")}, {counted(recoveries, "operation")}
+        {recoveries > 0n && ` (${percent(activity?.recoveryRate)} with a certain outcome)`}
       </Figure>
     </dl>
   );
@@ -108,18 +125,19 @@ const Replicas = ({ replicas }: { replicas: readonly ReplicaReport[] }) => (
       rows={replicas}
       keyOf={(replica) => replica.incarnation}
       columns={{
-        Replica: ({ host, incarnation, version }) => (
+        Replica: ({ address, host, incarnation, version }) => (
           <div>
-            <strong>{host}</strong>
+            <strong>{address || host}</strong>
             <small>
-              {incarnation} · {version}
+              {host} · {incarnation} · {version}
             </small>
           </div>
         ),
-        State: ({ state }) => <Badge tone={TONES[state]}>{words(ReplicaState[state])}</Badge>,
+        State: ({ state, silent }) =>
+          silent ? <Badge tone="bad">Silent</Badge> : <Badge tone={TONES[state]}>{words(ReplicaState[state])}</Badge>,
         Started: (replica) => <Time at={replica.startTime} />,
         "Calls/s": (replica) => rounded(replica.callsPerSecond),
-        Success: (replica) => percent(replica.activity?.operations?.successRate),
+        Success: (replica) => percent(replica.activity?.calls?.successRate),
         Cores: (replica) => replica.processorCores.toFixed(2),
         Memory: (replica) => bytes(replica.memoryBytes),
         "To replay": (replica) => bytes(replica.replayBytes),
@@ -130,16 +148,18 @@ const Replicas = ({ replicas }: { replicas: readonly ReplicaReport[] }) => (
   </Card>
 );
 
-const RedisServers = ({ servers }: { servers: readonly RedisReport[] }) => (
+const RedisServers = ({ report: { redis, availability } }: { report: GetReportResponse }) => (
   <Card title="Redis servers">
     <Table
-      rows={servers}
+      rows={redis}
       keyOf={(server) => server.address}
       columns={{
         Address: (server) => <strong>{server.address}</strong>,
         Use: (server) => server.role.replace(",", ", "),
-        State: ({ reachable, voting, role }) => {
+        State: ({ address, reachable, voting, role }) => {
           if (!reachable) return <Badge tone="bad">No answer</Badge>;
+          if (availability?.outages.some((outage) => outage.address === address))
+            return <Badge tone="warn">Answers some</Badge>;
           return voting || role === "index" ? (
             <Badge tone="good">Answers</Badge>
           ) : (

@@ -14,6 +14,7 @@ import { count, counted, duration, msOf, visible } from "../parts/format.js";
 import { PageHead } from "../parts/layout.js";
 import { Notice } from "../parts/status.js";
 import { PathLink, Sentence, Time } from "../parts/text.js";
+import { useAvailability } from "./availability.js";
 import { type Finding, findingsOf } from "./finding.js";
 import { unprotectedIn, useComparisons } from "./unprotected.js";
 
@@ -57,6 +58,7 @@ export function Overview() {
     Alarms: findingsOf(incidents, (open) =>
       incidentFindings(open, mayAdminister ? { level: "good", text: "None is open." } : NONE_SEEN),
     ),
+    Cluster: useAvailability(EVERY_MS),
     Unprotected: comparisons.found.map((each) => unprotectedIn(each, coverage.data ?? [])),
     "Last capture": findingsOf(coverage, (trees) =>
       ofEach(trees, (tree) => lastCapture(tree, mayAdminister), mayAdminister ? NO_CAPTURE : NONE_SEEN),

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/admin_service_pb.js";
+import { type Availability, addressOf } from "../../monitoring/report/availability.js";
 import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../monitoring/report/page.js";
 import type { ReportedReplica } from "../../monitoring/report/reports.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -15,6 +16,11 @@ export const getReport =
     checkVolume(request.volume, volumeName);
     const windowMs = request.window ? durationMs(request.window) : HOUR_MS;
     if (windowMs < MINUTE_MS || windowMs > WINDOW_MS_MAX) refuse("window", "must be from a minute to 7 days");
+    if (request.availabilityOnly)
+      return {
+        snapshotTime: timestampFromMs(Date.now()),
+        availability: toAvailability(await reports.availability(signal)),
+      };
     const report = await reports.make(windowMs, signal);
     const { window, fileSystem, backup, replicas } = report;
     const incidents: Record<string, bigint> = {};
@@ -61,16 +67,29 @@ export const getReport =
       })),
       incidents,
       warnings: report.warnings,
+      availability: toAvailability(report.availability),
     };
   };
 
 /** File systems that grow on demand claim a size of 8 EiB, which is just beyond the range. */
 const toInt64 = (value = 0): bigint => (value >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(value));
 
-const toReplica = ({ incarnation, status, status: { load }, figures }: ReportedReplica): v1.ReplicaReport =>
+const toAvailability = ({ replicasServing, outages }: Availability): v1.Availability =>
+  create(v1.AvailabilitySchema, {
+    replicasServing,
+    outages: outages.map(({ kind, seenMs, ...outage }) => ({
+      ...outage,
+      kind: v1.OutageKind[kind],
+      lastSeenTime: seenMs === undefined ? undefined : timestampFromMs(seenMs),
+    })),
+  });
+
+const toReplica = ({ incarnation, status, status: { load }, isSilent, figures }: ReportedReplica): v1.ReplicaReport =>
   create(v1.ReplicaReportSchema, {
     incarnation,
     host: status.host,
+    address: addressOf({ incarnation, status }),
+    silent: isSilent,
     version: status.version,
     state: v1.ReplicaState[status.state],
     startTime: timestampFromMs(status.startMs),

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { ExpendableFiles } from "../../volume/expendable.js";
 
 export const MINUTE_MS = 60_000;
 /** The time that one file covers. It is rewritten until that is over, so it must stay small. */
@@ -16,6 +17,8 @@ const buckets = z.custom<Record<string, number>>(
 /** A replica at one moment. */
 const ReplicaStatus = z.object({
   host: z.string(),
+  /** Missing until the replica listens, and for one before 0.5.0. */
+  address: z.string().optional(),
   version: z.string(),
   state: z.enum(["RECOVERING", "SERVING", "DRAINING", "STOPPED", "DEAD"]),
   startMs: count,
@@ -33,6 +36,8 @@ const ReplicaStatus = z.object({
       callsPerSecond: amount,
       operationsPerSecond: amount,
       processorCores: amount,
+      /** The Redis servers that did not answer its last ping. Missing for a replica before 0.5.0. */
+      redisUnreachable: z.array(z.string()).optional(),
       /** Missing for a replica before 0.4.0. */
       tasks: z
         .array(
@@ -59,6 +64,15 @@ export const ReportPage = z.object({
   ),
 });
 export type ReportPage = z.infer<typeof ReportPage>;
+
+/** Undefined when the file cannot be read, as after a power cut. */
+export async function readPage(files: ExpendableFiles, name: string): Promise<ReportPage | undefined> {
+  try {
+    return ReportPage.parse(JSON.parse(await files.read(name)));
+  } catch {
+    return undefined;
+  }
+}
 
 /** The beginning of the step of `stepMs` that `timeMs` lies in. */
 export const startOf = (timeMs: number, stepMs: number): number => timeMs - (timeMs % stepMs);

@@ -15,6 +15,8 @@ const RESOLUTION_MS = 20;
 /** What the parts of the replica say of themselves. */
 export interface Gauges {
   readonly state: ReplicaStatus["state"];
+  readonly address?: string | undefined;
+  readonly redisUnreachable?: string[];
   readonly journalBytes: number;
   readonly replayBytes: number;
   readonly operations: number;
@@ -73,10 +75,10 @@ export class ReportRecorder {
     const minutes = new Map(this.pages.get(name)?.minutes);
     const before = minutes.get(this.minuteMs);
     minutes.set(this.minuteMs, (before ? taken.merge(before) : taken).toJSON());
-    const { state, journalBytes, ...underWay } = this.gauges();
+    const { state, address, journalBytes, ...underWay } = this.gauges();
     const { host, startMs } = this;
     const load = { ...underWay, memoryBytes, ...this.rates };
-    const status = { host, version: VERSION, state, startMs, timeMs: Date.now(), journalBytes, load };
+    const status = { host, address, version: VERSION, state, startMs, timeMs: Date.now(), journalBytes, load };
     this.pages.set(name, { status, minutes: [...minutes] });
     if (this.pages.size > UNWRITTEN_MAX) this.pages.delete(this.pages.keys().next().value!);
     // Never back, also when the clock is set: an earlier page would be overwritten.

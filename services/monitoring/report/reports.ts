@@ -1,12 +1,16 @@
 import type { FileSystem } from "../../volume/file-system.js";
 import type { Incident } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
+import { type Availability, availabilityOf, hasEnded, type JudgedReplica } from "./availability.js";
 import type { ReplicaStatus } from "./page.js";
 import type { Probe } from "./probe.js";
 import type { ReportRecorder } from "./recorder.js";
+import type { Roster } from "./roster.js";
 import type { Window, Windows } from "./windows.js";
 
 const REPLICAS_MAX = 200;
+/** The last status of an ended replica is final at this age. Until then, a network volume may show an earlier one. */
+const FINAL_MS = 600_000;
 
 export interface RedisState {
   readonly address: string;
@@ -32,6 +36,7 @@ export interface Sources {
   readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;
+  /** Pings the servers. The next sample of the recorder has those that did not answer. */
   redis(): Promise<readonly RedisState[]>;
   format(): Promise<{ readonly volumeId: string; readonly version: number }>;
   /** The incarnations that are not closed. */
@@ -41,17 +46,27 @@ export interface Sources {
 export interface ReportedReplica {
   readonly incarnation: string;
   readonly status: ReplicaStatus;
+  readonly isSilent: boolean;
   readonly figures: Figures;
 }
+
+type ReplicaJudge = (incarnation: string, status: ReplicaStatus) => JudgedReplica;
 
 /** Makes the report of the cluster. A part that does not answer is left out, with a warning. */
 export class Reports {
   constructor(
     private readonly sources: Sources,
     private readonly windows: Windows,
+    private readonly roster: Roster,
     /** A replica that has not reported for this long is overdue. */
     private readonly overdueMs: number,
   ) {}
+
+  /** The part of the report that `status` and the console's first page ask for. */
+  async availability(signal: AbortSignal): Promise<Availability> {
+    const [recorded] = await Promise.all([this.sources.incidents.read(), this.sources.redis()]);
+    return (await this.survey(recorded?.value ?? [], signal)).availability;
+  }
 
   async make(windowMs: number, signal: AbortSignal) {
     const { sources } = this;
@@ -68,10 +83,11 @@ export class Reports {
       sources.redis(),
     ]);
     const incidents = recorded?.value ?? [];
-    // Listed after the pages, so that a replica which has just begun does not pass for one that has ended.
-    const open = new Set([recorder.incarnation, ...(await sources.incarnations())]);
-    const replicas = this.replicasOf(window, open, incidents, timeMs);
-    const silent = [...open].filter((id) => timeMs - (window.replicas.get(id)?.status.timeMs ?? 0) > this.overdueMs);
+    const { availability, open, judge } = await this.survey(incidents, signal, timeMs);
+    const replicas = this.replicasOf(window, judge);
+    const silent = [...open]
+      .filter((id) => timeMs - (window.replicas.get(id)?.status.timeMs ?? 0) > this.overdueMs)
+      .map((id) => window.replicas.get(id)?.status.address ?? id);
     const warnings = [
       ...window.warnings,
       ...silent.map(
@@ -86,7 +102,7 @@ export class Reports {
         `Only ${REPLICAS_MAX} of ${replicas.length} replicas are listed; sums have all.`,
     ].filter((warning) => warning !== false);
     return {
-      ...{ timeMs, window, format, backup, incidents, redis, warnings },
+      ...{ timeMs, window, format, backup, incidents, redis, warnings, availability },
       fileSystem: fileSystem?.value,
       locks: locks?.value,
       volumeLatencyMs: recorder.latencyMs,
@@ -94,21 +110,39 @@ export class Reports {
     };
   }
 
-  /** This replica, the others that run, then those that ended within the window; newest first. */
-  private replicasOf(window: Window, open: ReadonlySet<string>, incidents: readonly Incident[], timeMs: number) {
-    const died = new Set(incidents.filter(({ kind }) => kind === "REPLICA_DEAD").map(({ subject }) => subject));
-    const stateOf = (incarnation: string, status: ReplicaStatus): ReplicaStatus["state"] => {
-      if (status.state === "STOPPED" || open.has(incarnation)) return status.state;
+  /** Judges all replicas. `timeMs` is from before the pages are read, so that a slow read makes no replica overdue. */
+  private async survey(incidents: readonly Incident[], signal: AbortSignal, timeMs = Date.now()) {
+    const { recorder } = this.sources;
+    recorder.sample();
+    const statuses = await this.roster.read(new Map(recorder.pages), signal);
+    // Listed after the pages, so that a replica which has just begun does not pass for one that has ended.
+    const open = new Set([recorder.incarnation, ...(await this.sources.incarnations())]);
+    const deaths = incidents.filter(({ kind }) => kind === "REPLICA_DEAD");
+    const diedMs = new Map(deaths.map(({ subject, createTimeMs }) => [subject, createTimeMs]));
+    const judge: ReplicaJudge = (incarnation, status) => {
+      const isOverdue = timeMs - status.timeMs > this.overdueMs;
+      // A frozen replica that was declared dead may report once more when it continues.
+      const seenMs = Math.min(status.timeMs, diedMs.get(incarnation) ?? status.timeMs);
+      const reported = { incarnation, status, seenMs, state: status.state, isSilent: false };
+      if (status.state === "STOPPED") return reported;
+      if (open.has(incarnation)) return { ...reported, isSilent: isOverdue };
       // A replica closes its incarnation a little before it ends.
-      return died.has(incarnation) || timeMs - status.timeMs > this.overdueMs ? "DEAD" : "DRAINING";
+      return { ...reported, state: diedMs.has(incarnation) || isOverdue ? "DEAD" : "DRAINING" };
     };
+    const judged = [...statuses].map(([incarnation, status]) => judge(incarnation, status));
+    this.roster.cache(judged.filter((each) => hasEnded(each) && timeMs - each.status.timeMs > FINAL_MS));
+    return { availability: availabilityOf(judged), open, judge };
+  }
+
+  /** This replica, the others that run, then those that ended within the window; newest first. */
+  private replicasOf(window: Window, judge: ReplicaJudge) {
     const rank = ({ incarnation, status }: ReportedReplica): number =>
       incarnation === this.sources.recorder.incarnation ? 0 : status.load ? 1 : 2;
     return [...window.replicas]
       .map(([incarnation, { status, figures }]): ReportedReplica => {
-        const state = stateOf(incarnation, status);
-        const load = state === "STOPPED" || state === "DEAD" ? undefined : status.load;
-        return { incarnation, status: { ...status, state, load }, figures };
+        const judged = judge(incarnation, status);
+        const load = hasEnded(judged) ? undefined : status.load;
+        return { incarnation, status: { ...status, state: judged.state, load }, isSilent: judged.isSilent, figures };
       })
       .filter(({ status }) => status.load || status.timeMs >= window.startMs)
       .sort((left, right) => rank(left) - rank(right) || right.status.startMs - left.status.startMs);

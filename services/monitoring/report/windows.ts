@@ -2,7 +2,16 @@ import { Cache } from "../../memory/cache.js";
 import { yieldIfDue } from "../../model/event-loop.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures } from "../telemetry/figures.js";
-import { HOUR_MS, MINUTE_MS, PAGE_MS, parsePageName, type ReplicaStatus, ReportPage, startOf } from "./page.js";
+import {
+  HOUR_MS,
+  MINUTE_MS,
+  PAGE_MS,
+  parsePageName,
+  type ReplicaStatus,
+  type ReportPage,
+  readPage,
+  startOf,
+} from "./page.js";
 import { PAGES_MAX } from "./recorder.js";
 
 const READS_PARALLEL = 8;
@@ -51,7 +60,9 @@ export class Windows {
       const pages = await Promise.all(
         some.map(async (each) => {
           const needsMinutes = stepMs < PAGE_MS || changing.has(each);
-          return own.get(each.name) ?? (needsMinutes ? this.page(each.name) : this.sum(each.name, each.startMs));
+          return (
+            own.get(each.name) ?? (needsMinutes ? readPage(this.files, each.name) : this.sum(each.name, each.startMs))
+          );
         }),
       );
       for (const [index, { name, incarnation }] of some.entries()) {
@@ -82,19 +93,10 @@ export class Windows {
     return { startMs, stepMs, total, steps, replicas, warnings };
   }
 
-  /** Undefined when the file cannot be read, as after a power cut. */
-  private async page(name: string): Promise<ReportPage | undefined> {
-    try {
-      return ReportPage.parse(JSON.parse(await this.files.read(name)));
-    } catch {
-      return undefined;
-    }
-  }
-
   private async sum(name: string, startMs: number): Promise<ReportPage | undefined> {
     const cached = this.sums.get(name);
     if (cached) return JSON.parse(cached) as ReportPage;
-    const page = await this.page(name);
+    const page = await readPage(this.files, name);
     if (!page) return undefined;
     const figures = page.minutes.reduce((sum, [, stored]) => sum.merge(stored), new Figures());
     const sum: ReportPage = { status: page.status, minutes: [[startMs, figures.toJSON()]] };

@@ -131,7 +131,7 @@ test("the report equals the count of a known workload, through a kill, a restart
   assert.match(stdout, /^Redis .*NO ANSWER$.*^WARNING +The locks are not counted/ms);
   const { activity } = JSON.parse((await run("report", "--window", "week", "--json")).stdout);
   assert.deepEqual([activity.calls.failed, activity.calls.successRate], [1, (WRITES + 7) / (WRITES + 8)]);
-  assert.match((await run("top", "--count", "1")).stdout, new RegExp(`/${three.incarnation.slice(-4)} +serving`));
+  assert.match((await run("top", "--count", "1")).stdout, new RegExp(`${three.address} +serving`));
   assert.equal(jsonLines((await run("top", "--count", "2", "--interval", "10ms", "--json")).stdout).length, 2);
   assert.match((await run("report", "--window", "8d")).stderr, /from 1min to 7d/);
 });

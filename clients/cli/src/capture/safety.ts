@@ -15,6 +15,7 @@ import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 import { shownName } from "../names.js";
 import { incidentDocument, msOf, timeText } from "../shown.js";
+import { clusterPart } from "./cluster.js";
 import { intervalText } from "./schedules.js";
 import { treeText } from "./shown.js";
 
@@ -47,6 +48,7 @@ export async function safetyOf(context: CommandContext, path: string): Promise<P
       return { document: {}, lines: titled(title, [`not known: ${error.message}`]) };
     });
   const parts = await Promise.all([
+    orUnknown("cluster", "cluster", (each) => clusterPart(context, each)),
     orUnknown("trees", "last capture", (each) => treesPart(context, path, each)),
     orUnknown("mirror", "mirror", (each) => mirrorPart(context, each)),
     orUnknown("alarms", "alarms", (each) => alarmsPart(context, path, each)),

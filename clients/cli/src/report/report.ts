@@ -20,6 +20,7 @@ export function reportDocument(answer: GetReportResponse): object {
   const json = JSON.stringify(toJson(GetReportResponseSchema, answer, { alwaysEmitImplicit: true }));
   return JSON.parse(json, (key, value) => {
     if (typeof value !== "string" || key === "host" || key === "volume") return value;
+    if (key === "kind") return value.replace("OUTAGE_KIND_", "").toLowerCase();
     if (key === "state") return value.replace("REPLICA_STATE_", "").toLowerCase();
     return /^\d{1,19}$/.test(value) ? Number(value) : value;
   });

@@ -1,6 +1,13 @@
 /** The parts of a report as lines for people. */
 import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
-import { type DurationSummary, type GetReportResponse, ReplicaState, type ResultSummary } from "@safefile/client";
+import {
+  type DurationSummary,
+  type GetReportResponse,
+  type Outage,
+  type ReplicaReport,
+  ReplicaState,
+  type ResultSummary,
+} from "@safefile/client";
 import { count } from "../command-context.js";
 import { shownName } from "../names.js";
 import { nameOf, sizeText, timeText } from "../shown.js";
@@ -26,6 +33,14 @@ const counts = (of: Readonly<Record<string, bigint>> = {}): string =>
     .map(([name, number]) => `${number} ${shownName(name)}`)
     .join(", ") || "none";
 
+/** A replica before 0.5.0 sends no addresses. */
+const replicaName = ({ address, host, incarnation }: ReplicaReport): string =>
+  address || `${host}/${incarnation.slice(-4)}`;
+const replicaState = ({ state, silent }: ReplicaReport): string => (silent ? "silent" : nameOf(ReplicaState, state));
+
+export const outageText = ({ message, lastSeenTime }: Outage): string =>
+  shownName(message) + (lastSeenTime ? ` Last seen: ${timeText(lastSeenTime)}` : "");
+
 /** Aligns the first `textColumns` to the left, and the others to the right. */
 function table(rows: readonly Row[], textColumns: number): string[] {
   const widths = rows[0]!.map((_, at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
@@ -50,8 +65,12 @@ export function stateLines(report: GetReportResponse): string[] {
   });
   const now = `${count(Number(locksHeld), "lock")} held, ${locksWaiting} waiting, ${count(Number(restoresActive), "restore")}, ${count(Number(incidentsUnresolved), "open incident")}`;
   const warnings = report.warnings.map((warning) => ["WARNING", shownName(warning)]);
+  const outages = (report.availability?.outages ?? []).map((outage) => ["OUTAGE", outageText(outage)]);
   const name = shownName(volume?.volume ?? "");
-  return table([["Volume", `${name}: ${space}`], ["History", history], ...servers, ["Now", now], ...warnings], 2);
+  return table(
+    [["Volume", `${name}: ${space}`], ["History", history], ...servers, ["Now", now], ...outages, ...warnings],
+    2,
+  );
 }
 
 /** What the cluster did within the window, besides its results. */
@@ -59,6 +78,9 @@ export function activityLines(report: GetReportResponse): string[] {
   const { activity, windowStartTime, snapshotTime } = report;
   if (!activity) return [];
   const { lockWait, lockHold, recoveries } = activity;
+  const deaths = report.incidents.REPLICA_DEAD ?? 0n;
+  const certain = recoveries ? ` (${percent(activity.recoveryRate)} with a certain outcome)` : "";
+  const recovered = `${count(Number(deaths), "dead replica")}, ${count(Number(recoveries), "operation")}${certain}`;
   const spread = (of: DurationSummary | undefined): string =>
     times(of)
       .map((text, at) => `${["p50", "p99", "max"][at]} ${text}`)
@@ -72,7 +94,7 @@ export function activityLines(report: GetReportResponse): string[] {
     ],
     ["Lock wait", spread(lockWait)],
     ["Lock hold", spread(lockHold)],
-    ["Recoveries", recoveries ? `${recoveries}, ${percent(activity.recoveryRate)} with a certain outcome` : "none"],
+    ["Recoveries", deaths || recoveries ? recovered : "none"],
     ["Errors", counts(activity.calls?.reasons)],
     ["Incidents", counts(report.incidents)],
     [
@@ -110,29 +132,29 @@ export function resultLines({ activity, methods, kinds }: GetReportResponse): st
 
 /** What each replica did within the window. */
 export function replicaLines({ replicas }: GetReportResponse): string[] {
-  const rows = replicas.map(({ incarnation, host, version, state, activity }) => [
-    ...[incarnation, host, version, nameOf(ReplicaState, state)].map((text) => shownName(text)),
-    String(activity?.calls?.duration?.count ?? 0),
-    percent(activity?.calls?.successRate),
-    times(activity?.calls?.duration)[1]!,
-    `${(activity?.processorSeconds ?? 0).toFixed(1)} s`,
-    size(activity?.memoryBytesMax),
+  const rows = replicas.map((each) => [
+    ...[replicaName(each), each.incarnation, each.host, each.version, replicaState(each)].map((text) =>
+      shownName(text),
+    ),
+    String(each.activity?.calls?.duration?.count ?? 0),
+    percent(each.activity?.calls?.successRate),
+    times(each.activity?.calls?.duration)[1]!,
+    `${(each.activity?.processorSeconds ?? 0).toFixed(1)} s`,
+    size(each.activity?.memoryBytesMax),
   ]);
-  return table([["REPLICA", "HOST", "VERSION", "STATE", "CALLS", "SUCCESS", "P99", "CPU", "MEMORY"], ...rows], 4);
+  const head = ["REPLICA", "INCARNATION", "HOST", "VERSION", "STATE", "CALLS", "SUCCESS", "P99", "CPU", "MEMORY"];
+  return table([head, ...rows], 5);
 }
 
 /** The long calls and background work under way, as of each replica's last report. */
 export function taskLines({ replicas }: GetReportResponse): string[] {
   const seconds = (duration: Duration | undefined): string =>
     `${(duration ? durationMs(duration) / 1_000 : 0).toFixed(1)} s`;
-  const rows = replicas.flatMap(({ host, incarnation, tasks }) =>
-    tasks.map(({ name, age, waitsFor, wait }) =>
-      [
-        `${host}/${incarnation.slice(-4)}`,
-        name,
-        seconds(age),
-        waitsFor ? `has waited ${seconds(wait)} for ${waitsFor}` : "runs",
-      ].map((text) => shownName(text)),
+  const rows = replicas.flatMap((each) =>
+    each.tasks.map(({ name, age, waitsFor, wait }) =>
+      [replicaName(each), name, seconds(age), waitsFor ? `has waited ${seconds(wait)} for ${waitsFor}` : "runs"].map(
+        (text) => shownName(text),
+      ),
     ),
   );
   return rows.length > 0
@@ -140,11 +162,11 @@ export function taskLines({ replicas }: GetReportResponse): string[] {
     : ["No long call or background work is under way."];
 }
 
-/** What each replica does now. The end of its id tells it from others on its host. */
+/** What each replica does now. */
 export function loadLines({ replicas }: GetReportResponse): string[] {
   const rows = replicas.map((each) => [
-    shownName(`${each.host}/${each.incarnation.slice(-4)}`),
-    nameOf(ReplicaState, each.state),
+    shownName(replicaName(each)),
+    replicaState(each),
     ...[each.callsPerSecond, each.operationsPerSecond].map((rate) => rate.toFixed(1)),
     ...[each.operationsActive, each.operationsWaiting].map(String),
     `${Math.round(each.processorCores * 100)}%`,

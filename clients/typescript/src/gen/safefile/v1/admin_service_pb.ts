@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/admin_service.proto.
  */
 export const file_safefile_v1_admin_service: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSITChFHZXRWZXJzaW9uUmVxdWVzdCK1AQoSR2V0VmVyc2lvblJlc3BvbnNlEg8KB3ZlcnNpb24YASABKAkSFgoOcmVhZGFibGVfcGF0aHMYAiADKAkSFgoObWF5X2FkbWluaXN0ZXIYAyABKAgSEgoKaGFzX21pcnJvchgEIAEoCBITCgtzdG9yZV9pbm9kZRgFIAEoBBI1ChFzdG9yZV9jcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiZQoQR2V0UmVwb3J0UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSKQoGd2luZG93GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhYKDmluY2x1ZGVfc2VyaWVzGAMgASgIInEKD0R1cmF0aW9uU3VtbWFyeRINCgVjb3VudBgBIAEoAxIPCgdtZWFuX21zGAIgASgBEg4KBnA1MF9tcxgDIAEoARIOCgZwOTVfbXMYBCABKAESDgoGcDk5X21zGAUgASgBEg4KBm1heF9tcxgGIAEoASKYAgoNUmVzdWx0U3VtbWFyeRIMCgRuYW1lGAEgASgJEhEKCXN1Y2NlZWRlZBgCIAEoAxIQCghyZWplY3RlZBgDIAEoAxIOCgZmYWlsZWQYBCABKAMSGQoMc3VjY2Vzc19yYXRlGAUgASgBSACIAQESLgoIZHVyYXRpb24YBiABKAsyHC5zYWZlZmlsZS52MS5EdXJhdGlvblN1bW1hcnkSOAoHcmVhc29ucxgHIAMoCzInLnNhZmVmaWxlLnYxLlJlc3VsdFN1bW1hcnkuUmVhc29uc0VudHJ5Gi4KDFJlYXNvbnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBQg8KDV9zdWNjZXNzX3JhdGUi2QMKCEFjdGl2aXR5EikKBWNhbGxzGAEgASgLMhouc2FmZWZpbGUudjEuUmVzdWx0U3VtbWFyeRIuCgpvcGVyYXRpb25zGAIgASgLMhouc2FmZWZpbGUudjEuUmVzdWx0U3VtbWFyeRIvCglsb2NrX3dhaXQYAyABKAsyHC5zYWZlZmlsZS52MS5EdXJhdGlvblN1bW1hcnkSLwoJbG9ja19ob2xkGAQgASgLMhwuc2FmZWZpbGUudjEuRHVyYXRpb25TdW1tYXJ5EhcKD2xvY2tzX2NvbnRlbmRlZBgFIAEoAxIcCg9jb250ZW50aW9uX3JhdGUYBiABKAFIAIgBARISCgpyZWNvdmVyaWVzGAcgASgDEhoKDXJlY292ZXJ5X3JhdGUYCCABKAFIAYgBARIVCg13cml0dGVuX2J5dGVzGAkgASgDEhkKEXByb2Nlc3Nvcl9zZWNvbmRzGAogASgBEhgKEG1lbW9yeV9ieXRlc19tYXgYCyABKAMSHwoXZXZlbnRfbG9vcF9kZWxheV9tc19tYXgYDCABKAESFgoOdXB0aW1lX3NlY29uZHMYDSABKAFCEgoQX2NvbnRlbnRpb25fcmF0ZUIQCg5fcmVjb3ZlcnlfcmF0ZSJnCgxBY3Rpdml0eVN0ZXASLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoIYWN0aXZpdHkYAiABKAsyFS5zYWZlZmlsZS52MS5BY3Rpdml0eSKEBAoNUmVwbGljYVJlcG9ydBITCgtpbmNhcm5hdGlvbhgBIAEoCRIMCgRob3N0GAIgASgJEg8KB3ZlcnNpb24YAyABKAkSKAoFc3RhdGUYBCABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoOaGVhcnRiZWF0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhkKEW9wZXJhdGlvbnNfYWN0aXZlGAcgASgDEhoKEm9wZXJhdGlvbnNfd2FpdGluZxgIIAEoAxIUCgxzdHJlYW1zX29wZW4YCSABKAMSFAoMbWVtb3J5X2J5dGVzGAogASgDEhUKDWpvdXJuYWxfYnl0ZXMYCyABKAMSFAoMcmVwbGF5X2J5dGVzGAwgASgDEicKCGFjdGl2aXR5GA0gASgLMhUuc2FmZWZpbGUudjEuQWN0aXZpdHkSGAoQY2FsbHNfcGVyX3NlY29uZBgOIAEoARIdChVvcGVyYXRpb25zX3Blcl9zZWNvbmQYDyABKAESFwoPcHJvY2Vzc29yX2NvcmVzGBAgASgBEiYKBXRhc2tzGBEgAygLMhcuc2FmZWZpbGUudjEuVGFza1JlcG9ydCJ+CgpUYXNrUmVwb3J0EgwKBG5hbWUYASABKAkSJgoDYWdlGAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhEKCXdhaXRzX2ZvchgDIAEoCRInCgR3YWl0GAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uInsKC1JlZGlzUmVwb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcm9sZRgCIAEoCRIRCglyZWFjaGFibGUYAyABKAgSDgoGdm90aW5nGAQgASgIEioKB2xhdGVuY3kYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i1wIKDFZvbHVtZVJlcG9ydBIOCgZ2b2x1bWUYASABKAkSEQoJdm9sdW1lX2lkGAIgASgJEhYKDmZvcm1hdF92ZXJzaW9uGAMgASgFEhMKC2ZpbGVfc3lzdGVtGAQgASgJEhEKCXJlYWNoYWJsZRgFIAEoCBIRCglyZWFkX29ubHkYBiABKAgSEwoLYnl0ZXNfdG90YWwYByABKAMSEgoKYnl0ZXNfZnJlZRgIIAEoAxINCgVwYXRocxgJIAEoAxIRCglyZXZpc2lvbnMYCiABKAMSEwoLc3RvcmVfYnl0ZXMYCyABKAMSFQoNbG9naWNhbF9ieXRlcxgMIAEoAxIuCgpjb3VudF90aW1lGA0gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIqCgdsYXRlbmN5GA4gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uIrwFChFHZXRSZXBvcnRSZXNwb25zZRIxCg1zbmFwc2hvdF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIpCgZ2b2x1bWUYAiABKAsyGS5zYWZlZmlsZS52MS5Wb2x1bWVSZXBvcnQSLAoIcmVwbGljYXMYAyADKAsyGi5zYWZlZmlsZS52MS5SZXBsaWNhUmVwb3J0EicKBXJlZGlzGAQgAygLMhguc2FmZWZpbGUudjEuUmVkaXNSZXBvcnQSHAoUaW5jaWRlbnRzX3VucmVzb2x2ZWQYBSABKAMSEgoKbG9ja3NfaGVsZBgGIAEoAxIVCg1sb2Nrc193YWl0aW5nGAcgASgDEhcKD3Jlc3RvcmVzX2FjdGl2ZRgIIAEoAxI1ChF3aW5kb3dfc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoIYWN0aXZpdHkYCiABKAsyFS5zYWZlZmlsZS52MS5BY3Rpdml0eRIrCgdtZXRob2RzGAsgAygLMhouc2FmZWZpbGUudjEuUmVzdWx0U3VtbWFyeRIpCgVraW5kcxgMIAMoCzIaLnNhZmVmaWxlLnYxLlJlc3VsdFN1bW1hcnkSJwoEc3RlcBgNIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIpCgZzZXJpZXMYDiADKAsyGS5zYWZlZmlsZS52MS5BY3Rpdml0eVN0ZXASQAoJaW5jaWRlbnRzGA8gAygLMi0uc2FmZWZpbGUudjEuR2V0UmVwb3J0UmVzcG9uc2UuSW5jaWRlbnRzRW50cnkSEAoId2FybmluZ3MYECADKAkaMAoOSW5jaWRlbnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4ASKDAQoSV2F0Y2hFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIwCgxzZXZlcml0eV9taW4YAiABKA4yGi5zYWZlZmlsZS52MS5FdmVudFNldmVyaXR5EhQKDHJlc3VtZV90b2tlbhgDIAEoCRIVCg1pbmNsdWRlX2F1ZGl0GAQgASgIIn8KDVJlcGxpY2FDaGFuZ2USEwoLaW5jYXJuYXRpb24YASABKAkSLwoMc3RhdGVfYmVmb3JlGAIgASgOMhkuc2FmZWZpbGUudjEuUmVwbGljYVN0YXRlEigKBXN0YXRlGAMgASgOMhkuc2FmZWZpbGUudjEuUmVwbGljYVN0YXRlIkcKC0xpbWl0Tm90aWNlEg0KBWxpbWl0GAEgASgJEhMKC2xpbWl0X3ZhbHVlGAIgASgJEhQKDGFjdHVhbF92YWx1ZRgDIAEoCSIKCghFdmVudEdhcCIQCg5FdmVudEhlYXJ0YmVhdCLCAwoTV2F0Y2hFdmVudHNSZXNwb25zZRIUCgxyZXN1bWVfdG9rZW4YASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIc2V2ZXJpdHkYAyABKA4yGi5zYWZlZmlsZS52MS5FdmVudFNldmVyaXR5Eg8KB21lc3NhZ2UYBCABKAkSKQoIaW5jaWRlbnQYBSABKAsyFS5zYWZlZmlsZS52MS5JbmNpZGVudEgAEi0KB3JlcGxpY2EYBiABKAsyGi5zYWZlZmlsZS52MS5SZXBsaWNhQ2hhbmdlSAASKQoFbGltaXQYByABKAsyGC5zYWZlZmlsZS52MS5MaW1pdE5vdGljZUgAEigKBWF1ZGl0GAggASgLMhcuc2FmZWZpbGUudjEuQXVkaXRFdmVudEgAEiQKA2dhcBgJIAEoCzIVLnNhZmVmaWxlLnYxLkV2ZW50R2FwSAASMAoJaGVhcnRiZWF0GAogASgLMhsuc2FmZWZpbGUudjEuRXZlbnRIZWFydGJlYXRIABIWCgxhdWRpdF9hbmNob3IYCyABKAlIAEIHCgVldmVudCLdAQoWTGlzdEF1ZGl0RXZlbnRzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIQCghpZGVudGl0eRgDIAEoCRIOCgZtZXRob2QYBCABKAkSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgHIAEoBRISCgpwYWdlX3Rva2VuGAggASgJItIDCgpBdWRpdEV2ZW50EhAKCGV2ZW50X2lkGAEgASgJEi4KCmV2ZW50X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCGlkZW50aXR5GAMgASgJEgwKBHBlZXIYBCABKAkSDgoGbWV0aG9kGAUgASgJEg4KBnZvbHVtZRgGIAEoCRINCgVwYXRocxgHIAMoCRISCgpwYXRoX2NvdW50GAggASgFEhQKDG9wZXJhdGlvbl9pZBgJIAEoCRISCgpyZXF1ZXN0X2lkGAogASgJEhAKCHRyYWNlX2lkGAsgASgJEgwKBGNvZGUYDCABKAUSKAoGcmVhc29uGA0gASgOMhguc2FmZWZpbGUudjEuRXJyb3JSZWFzb24SJQoHb3V0Y29tZRgOIAEoDjIULnNhZmVmaWxlLnYxLk91dGNvbWUSDAoEbm90ZRgPIAEoCRIMCgRydWxlGBAgASgJEhIKCmNhbGxfY291bnQYESABKAMSDQoFYmVndW4YEiABKAgSEQoJcmVjb3ZlcmVkGBMgASgIEhAKCHJlcGxheWVkGBQgASgIEg8KB2xvY2tfaWQYFSABKAkSDwoHZHJ5X3J1bhgWIAEoCCKFAQoXTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USJwoGZXZlbnRzGAEgAygLMhcuc2FmZWZpbGUudjEuQXVkaXRFdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFQoNZGFtYWdlZF9maWxlcxgDIAMoCRIRCglyZWNvcmRpbmcYBCABKAgiNQoSVmVyaWZ5QXVkaXRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIPCgdhbmNob3JzGAIgAygJItoBChNWZXJpZnlBdWRpdFJlc3BvbnNlEhAKCHByb2JsZW1zGAEgAygJEhUKDXByb2JsZW1fY291bnQYAiABKAMSEwoLY2hhaW5fY291bnQYAyABKAMSEwoLZXZlbnRfY291bnQYBCABKAMSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVtb3ZlZF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhbmNob3IYByABKAkifQoTRHJhaW5SZXBsaWNhUmVxdWVzdBITCgtpbmNhcm5hdGlvbhgBIAEoCRItCgpkcmFpbl93YWl0GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIngKFERyYWluUmVwbGljYVJlc3BvbnNlEhMKC2luY2FybmF0aW9uGAEgASgJEhsKE29wZXJhdGlvbnNfZmluaXNoZWQYAiABKAMSGgoSb3BlcmF0aW9uc19hYm9ydGVkGAMgASgDEhIKCnJlcXVlc3RfaWQYBCABKAkqzwEKDFJlcGxpY2FTdGF0ZRIdChlSRVBMSUNBX1NUQVRFX1VOU1BFQ0lGSUVEEAASHAoYUkVQTElDQV9TVEFURV9SRUNPVkVSSU5HEAESGQoVUkVQTElDQV9TVEFURV9TRVJWSU5HEAISGgoWUkVQTElDQV9TVEFURV9EUkFJTklORxADEhgKFFJFUExJQ0FfU1RBVEVfRkFJTEVEEAQSFgoSUkVQTElDQV9TVEFURV9ERUFEEAUSGQoVUkVQTElDQV9TVEFURV9TVE9QUEVEEAYqfgoNRXZlbnRTZXZlcml0eRIeChpFVkVOVF9TRVZFUklUWV9VTlNQRUNJRklFRBAAEhcKE0VWRU5UX1NFVkVSSVRZX0lORk8QARIaChZFVkVOVF9TRVZFUklUWV9XQVJOSU5HEAISGAoURVZFTlRfU0VWRVJJVFlfRVJST1IQAzKCBAoMQWRtaW5TZXJ2aWNlEkoKCUdldFJlcG9ydBIdLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlcXVlc3QaHi5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXNwb25zZRJSCgtXYXRjaEV2ZW50cxIfLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVxdWVzdBogLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVzcG9uc2UwARJcCg9MaXN0QXVkaXRFdmVudHMSIy5zYWZlZmlsZS52MS5MaXN0QXVkaXRFdmVudHNSZXF1ZXN0GiQuc2FmZWZpbGUudjEuTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USUAoLVmVyaWZ5QXVkaXQSHy5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlc3BvbnNlElMKDERyYWluUmVwbGljYRIgLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlcXVlc3QaIS5zYWZlZmlsZS52MS5EcmFpblJlcGxpY2FSZXNwb25zZRJNCgpHZXRWZXJzaW9uEh4uc2FmZWZpbGUudjEuR2V0VmVyc2lvblJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRWZXJzaW9uUmVzcG9uc2ViBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
+  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSITChFHZXRWZXJzaW9uUmVxdWVzdCK1AQoSR2V0VmVyc2lvblJlc3BvbnNlEg8KB3ZlcnNpb24YASABKAkSFgoOcmVhZGFibGVfcGF0aHMYAiADKAkSFgoObWF5X2FkbWluaXN0ZXIYAyABKAgSEgoKaGFzX21pcnJvchgEIAEoCBITCgtzdG9yZV9pbm9kZRgFIAEoBBI1ChFzdG9yZV9jcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAigAEKEEdldFJlcG9ydFJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEikKBndpbmRvdxgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIWCg5pbmNsdWRlX3NlcmllcxgDIAEoCBIZChFhdmFpbGFiaWxpdHlfb25seRgEIAEoCCJxCg9EdXJhdGlvblN1bW1hcnkSDQoFY291bnQYASABKAMSDwoHbWVhbl9tcxgCIAEoARIOCgZwNTBfbXMYAyABKAESDgoGcDk1X21zGAQgASgBEg4KBnA5OV9tcxgFIAEoARIOCgZtYXhfbXMYBiABKAEimAIKDVJlc3VsdFN1bW1hcnkSDAoEbmFtZRgBIAEoCRIRCglzdWNjZWVkZWQYAiABKAMSEAoIcmVqZWN0ZWQYAyABKAMSDgoGZmFpbGVkGAQgASgDEhkKDHN1Y2Nlc3NfcmF0ZRgFIAEoAUgAiAEBEi4KCGR1cmF0aW9uGAYgASgLMhwuc2FmZWZpbGUudjEuRHVyYXRpb25TdW1tYXJ5EjgKB3JlYXNvbnMYByADKAsyJy5zYWZlZmlsZS52MS5SZXN1bHRTdW1tYXJ5LlJlYXNvbnNFbnRyeRouCgxSZWFzb25zRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgDOgI4AUIPCg1fc3VjY2Vzc19yYXRlItkDCghBY3Rpdml0eRIpCgVjYWxscxgBIAEoCzIaLnNhZmVmaWxlLnYxLlJlc3VsdFN1bW1hcnkSLgoKb3BlcmF0aW9ucxgCIAEoCzIaLnNhZmVmaWxlLnYxLlJlc3VsdFN1bW1hcnkSLwoJbG9ja193YWl0GAMgASgLMhwuc2FmZWZpbGUudjEuRHVyYXRpb25TdW1tYXJ5Ei8KCWxvY2tfaG9sZBgEIAEoCzIcLnNhZmVmaWxlLnYxLkR1cmF0aW9uU3VtbWFyeRIXCg9sb2Nrc19jb250ZW5kZWQYBSABKAMSHAoPY29udGVudGlvbl9yYXRlGAYgASgBSACIAQESEgoKcmVjb3ZlcmllcxgHIAEoAxIaCg1yZWNvdmVyeV9yYXRlGAggASgBSAGIAQESFQoNd3JpdHRlbl9ieXRlcxgJIAEoAxIZChFwcm9jZXNzb3Jfc2Vjb25kcxgKIAEoARIYChBtZW1vcnlfYnl0ZXNfbWF4GAsgASgDEh8KF2V2ZW50X2xvb3BfZGVsYXlfbXNfbWF4GAwgASgBEhYKDnVwdGltZV9zZWNvbmRzGA0gASgBQhIKEF9jb250ZW50aW9uX3JhdGVCEAoOX3JlY292ZXJ5X3JhdGUiZwoMQWN0aXZpdHlTdGVwEi4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKCGFjdGl2aXR5GAIgASgLMhUuc2FmZWZpbGUudjEuQWN0aXZpdHkipQQKDVJlcGxpY2FSZXBvcnQSEwoLaW5jYXJuYXRpb24YASABKAkSDAoEaG9zdBgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEigKBXN0YXRlGAQgASgOMhkuc2FmZWZpbGUudjEuUmVwbGljYVN0YXRlEi4KCnN0YXJ0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjIKDmhlYXJ0YmVhdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIZChFvcGVyYXRpb25zX2FjdGl2ZRgHIAEoAxIaChJvcGVyYXRpb25zX3dhaXRpbmcYCCABKAMSFAoMc3RyZWFtc19vcGVuGAkgASgDEhQKDG1lbW9yeV9ieXRlcxgKIAEoAxIVCg1qb3VybmFsX2J5dGVzGAsgASgDEhQKDHJlcGxheV9ieXRlcxgMIAEoAxInCghhY3Rpdml0eRgNIAEoCzIVLnNhZmVmaWxlLnYxLkFjdGl2aXR5EhgKEGNhbGxzX3Blcl9zZWNvbmQYDiABKAESHQoVb3BlcmF0aW9uc19wZXJfc2Vjb25kGA8gASgBEhcKD3Byb2Nlc3Nvcl9jb3JlcxgQIAEoARImCgV0YXNrcxgRIAMoCzIXLnNhZmVmaWxlLnYxLlRhc2tSZXBvcnQSDwoHYWRkcmVzcxgSIAEoCRIOCgZzaWxlbnQYEyABKAgifgoKVGFza1JlcG9ydBIMCgRuYW1lGAEgASgJEiYKA2FnZRgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIRCgl3YWl0c19mb3IYAyABKAkSJwoEd2FpdBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJ7CgtSZWRpc1JlcG9ydBIPCgdhZGRyZXNzGAEgASgJEgwKBHJvbGUYAiABKAkSEQoJcmVhY2hhYmxlGAMgASgIEg4KBnZvdGluZxgEIAEoCBIqCgdsYXRlbmN5GAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uItcCCgxWb2x1bWVSZXBvcnQSDgoGdm9sdW1lGAEgASgJEhEKCXZvbHVtZV9pZBgCIAEoCRIWCg5mb3JtYXRfdmVyc2lvbhgDIAEoBRITCgtmaWxlX3N5c3RlbRgEIAEoCRIRCglyZWFjaGFibGUYBSABKAgSEQoJcmVhZF9vbmx5GAYgASgIEhMKC2J5dGVzX3RvdGFsGAcgASgDEhIKCmJ5dGVzX2ZyZWUYCCABKAMSDQoFcGF0aHMYCSABKAMSEQoJcmV2aXNpb25zGAogASgDEhMKC3N0b3JlX2J5dGVzGAsgASgDEhUKDWxvZ2ljYWxfYnl0ZXMYDCABKAMSLgoKY291bnRfdGltZRgNIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgOIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiKsAQoGT3V0YWdlEiUKBGtpbmQYASABKA4yFy5zYWZlZmlsZS52MS5PdXRhZ2VLaW5kEg8KB2FkZHJlc3MYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRITCgtpbmNhcm5hdGlvbhgEIAEoCRIyCg5sYXN0X3NlZW5fdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIcmVwbGljYXMYBiADKAkiTgoMQXZhaWxhYmlsaXR5EhgKEHJlcGxpY2FzX3NlcnZpbmcYASABKAUSJAoHb3V0YWdlcxgCIAMoCzITLnNhZmVmaWxlLnYxLk91dGFnZSLtBQoRR2V0UmVwb3J0UmVzcG9uc2USMQoNc25hcHNob3RfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKQoGdm9sdW1lGAIgASgLMhkuc2FmZWZpbGUudjEuVm9sdW1lUmVwb3J0EiwKCHJlcGxpY2FzGAMgAygLMhouc2FmZWZpbGUudjEuUmVwbGljYVJlcG9ydBInCgVyZWRpcxgEIAMoCzIYLnNhZmVmaWxlLnYxLlJlZGlzUmVwb3J0EhwKFGluY2lkZW50c191bnJlc29sdmVkGAUgASgDEhIKCmxvY2tzX2hlbGQYBiABKAMSFQoNbG9ja3Nfd2FpdGluZxgHIAEoAxIXCg9yZXN0b3Jlc19hY3RpdmUYCCABKAMSNQoRd2luZG93X3N0YXJ0X3RpbWUYCSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKCGFjdGl2aXR5GAogASgLMhUuc2FmZWZpbGUudjEuQWN0aXZpdHkSKwoHbWV0aG9kcxgLIAMoCzIaLnNhZmVmaWxlLnYxLlJlc3VsdFN1bW1hcnkSKQoFa2luZHMYDCADKAsyGi5zYWZlZmlsZS52MS5SZXN1bHRTdW1tYXJ5EicKBHN0ZXAYDSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKQoGc2VyaWVzGA4gAygLMhkuc2FmZWZpbGUudjEuQWN0aXZpdHlTdGVwEkAKCWluY2lkZW50cxgPIAMoCzItLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlc3BvbnNlLkluY2lkZW50c0VudHJ5EhAKCHdhcm5pbmdzGBAgAygJEi8KDGF2YWlsYWJpbGl0eRgRIAEoCzIZLnNhZmVmaWxlLnYxLkF2YWlsYWJpbGl0eRowCg5JbmNpZGVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIoMBChJXYXRjaEV2ZW50c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEjAKDHNldmVyaXR5X21pbhgCIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSFAoMcmVzdW1lX3Rva2VuGAMgASgJEhUKDWluY2x1ZGVfYXVkaXQYBCABKAgifwoNUmVwbGljYUNoYW5nZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIvCgxzdGF0ZV9iZWZvcmUYAiABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSKAoFc3RhdGUYAyABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUiRwoLTGltaXROb3RpY2USDQoFbGltaXQYASABKAkSEwoLbGltaXRfdmFsdWUYAiABKAkSFAoMYWN0dWFsX3ZhbHVlGAMgASgJIgoKCEV2ZW50R2FwIhAKDkV2ZW50SGVhcnRiZWF0IsIDChNXYXRjaEV2ZW50c1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghzZXZlcml0eRgDIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSDwoHbWVzc2FnZRgEIAEoCRIpCghpbmNpZGVudBgFIAEoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50SAASLQoHcmVwbGljYRgGIAEoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FDaGFuZ2VIABIpCgVsaW1pdBgHIAEoCzIYLnNhZmVmaWxlLnYxLkxpbWl0Tm90aWNlSAASKAoFYXVkaXQYCCABKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50SAASJAoDZ2FwGAkgASgLMhUuc2FmZWZpbGUudjEuRXZlbnRHYXBIABIwCgloZWFydGJlYXQYCiABKAsyGy5zYWZlZmlsZS52MS5FdmVudEhlYXJ0YmVhdEgAEhYKDGF1ZGl0X2FuY2hvchgLIAEoCUgAQgcKBWV2ZW50It0BChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCGlkZW50aXR5GAMgASgJEg4KBm1ldGhvZBgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAcgASgFEhIKCnBhZ2VfdG9rZW4YCCABKAki0gMKCkF1ZGl0RXZlbnQSEAoIZXZlbnRfaWQYASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYAyABKAkSDAoEcGVlchgEIAEoCRIOCgZtZXRob2QYBSABKAkSDgoGdm9sdW1lGAYgASgJEg0KBXBhdGhzGAcgAygJEhIKCnBhdGhfY291bnQYCCABKAUSFAoMb3BlcmF0aW9uX2lkGAkgASgJEhIKCnJlcXVlc3RfaWQYCiABKAkSEAoIdHJhY2VfaWQYCyABKAkSDAoEY29kZRgMIAEoBRIoCgZyZWFzb24YDSABKA4yGC5zYWZlZmlsZS52MS5FcnJvclJlYXNvbhIlCgdvdXRjb21lGA4gASgOMhQuc2FmZWZpbGUudjEuT3V0Y29tZRIMCgRub3RlGA8gASgJEgwKBHJ1bGUYECABKAkSEgoKY2FsbF9jb3VudBgRIAEoAxINCgViZWd1bhgSIAEoCBIRCglyZWNvdmVyZWQYEyABKAgSEAoIcmVwbGF5ZWQYFCABKAgSDwoHbG9ja19pZBgVIAEoCRIPCgdkcnlfcnVuGBYgASgIIoUBChdMaXN0QXVkaXRFdmVudHNSZXNwb25zZRInCgZldmVudHMYASADKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIVCg1kYW1hZ2VkX2ZpbGVzGAMgAygJEhEKCXJlY29yZGluZxgEIAEoCCI1ChJWZXJpZnlBdWRpdFJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEg8KB2FuY2hvcnMYAiADKAki2gEKE1ZlcmlmeUF1ZGl0UmVzcG9uc2USEAoIcHJvYmxlbXMYASADKAkSFQoNcHJvYmxlbV9jb3VudBgCIAEoAxITCgtjaGFpbl9jb3VudBgDIAEoAxITCgtldmVudF9jb3VudBgEIAEoAxIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxyZW1vdmVkX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmFuY2hvchgHIAEoCSJ9ChNEcmFpblJlcGxpY2FSZXF1ZXN0EhMKC2luY2FybmF0aW9uGAEgASgJEi0KCmRyYWluX3dhaXQYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SDgoGcmVhc29uGAMgASgJEhIKCnJlcXVlc3RfaWQYBCABKAkieAoURHJhaW5SZXBsaWNhUmVzcG9uc2USEwoLaW5jYXJuYXRpb24YASABKAkSGwoTb3BlcmF0aW9uc19maW5pc2hlZBgCIAEoAxIaChJvcGVyYXRpb25zX2Fib3J0ZWQYAyABKAMSEgoKcmVxdWVzdF9pZBgEIAEoCSrPAQoMUmVwbGljYVN0YXRlEh0KGVJFUExJQ0FfU1RBVEVfVU5TUEVDSUZJRUQQABIcChhSRVBMSUNBX1NUQVRFX1JFQ09WRVJJTkcQARIZChVSRVBMSUNBX1NUQVRFX1NFUlZJTkcQAhIaChZSRVBMSUNBX1NUQVRFX0RSQUlOSU5HEAMSGAoUUkVQTElDQV9TVEFURV9GQUlMRUQQBBIWChJSRVBMSUNBX1NUQVRFX0RFQUQQBRIZChVSRVBMSUNBX1NUQVRFX1NUT1BQRUQQBiqKAQoKT3V0YWdlS2luZBIbChdPVVRBR0VfS0lORF9VTlNQRUNJRklFRBAAEhwKGE9VVEFHRV9LSU5EX1JFUExJQ0FfREVBRBABEh4KGk9VVEFHRV9LSU5EX1JFUExJQ0FfU0lMRU5UEAISIQodT1VUQUdFX0tJTkRfUkVESVNfVU5SRUFDSEFCTEUQAyp+Cg1FdmVudFNldmVyaXR5Eh4KGkVWRU5UX1NFVkVSSVRZX1VOU1BFQ0lGSUVEEAASFwoTRVZFTlRfU0VWRVJJVFlfSU5GTxABEhoKFkVWRU5UX1NFVkVSSVRZX1dBUk5JTkcQAhIYChRFVkVOVF9TRVZFUklUWV9FUlJPUhADMoIECgxBZG1pblNlcnZpY2USSgoJR2V0UmVwb3J0Eh0uc2FmZWZpbGUudjEuR2V0UmVwb3J0UmVxdWVzdBoeLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlc3BvbnNlElIKC1dhdGNoRXZlbnRzEh8uc2FmZWZpbGUudjEuV2F0Y2hFdmVudHNSZXF1ZXN0GiAuc2FmZWZpbGUudjEuV2F0Y2hFdmVudHNSZXNwb25zZTABElwKD0xpc3RBdWRpdEV2ZW50cxIjLnNhZmVmaWxlLnYxLkxpc3RBdWRpdEV2ZW50c1JlcXVlc3QaJC5zYWZlZmlsZS52MS5MaXN0QXVkaXRFdmVudHNSZXNwb25zZRJQCgtWZXJpZnlBdWRpdBIfLnNhZmVmaWxlLnYxLlZlcmlmeUF1ZGl0UmVxdWVzdBogLnNhZmVmaWxlLnYxLlZlcmlmeUF1ZGl0UmVzcG9uc2USUwoMRHJhaW5SZXBsaWNhEiAuc2FmZWZpbGUudjEuRHJhaW5SZXBsaWNhUmVxdWVzdBohLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlc3BvbnNlEk0KCkdldFZlcnNpb24SHi5zYWZlZmlsZS52MS5HZXRWZXJzaW9uUmVxdWVzdBofLnNhZmVmaWxlLnYxLkdldFZlcnNpb25SZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
 
 /**
  * Asks for the version.
@@ -120,6 +120,14 @@ export type GetReportRequest = Message<"safefile.v1.GetReportRequest"> & {
    * @generated from field: bool include_series = 3;
    */
   includeSeries: boolean;
+
+  /**
+   * Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
+   * ignores it, and returns the whole report without `availability`.
+   *
+   * @generated from field: bool availability_only = 4;
+   */
+  availabilityOnly: boolean;
 };
 
 /**
@@ -505,6 +513,22 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
    * @generated from field: repeated safefile.v1.TaskReport tasks = 17;
    */
   tasks: TaskReport[];
+
+  /**
+   * The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
+   * For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
+   * 0.5.0 answers.
+   *
+   * @generated from field: string address = 18;
+   */
+  address: string;
+
+  /**
+   * True when it has not ended, but its report is overdue. `state` is then the last one that it reported.
+   *
+   * @generated from field: bool silent = 19;
+   */
+  silent: boolean;
 };
 
 /**
@@ -719,6 +743,91 @@ export const VolumeReportSchema: GenMessage<VolumeReport> = /*@__PURE__*/
   messageDesc(file_safefile_v1_admin_service, 10);
 
 /**
+ * A replica or Redis server that is missing now. A replica is listed until another one replaces it, or for a week. Each
+ * replica that begins to serve replaces one: that of the same address, or else the last one to leave before its start.
+ *
+ * @generated from message safefile.v1.Outage
+ */
+export type Outage = Message<"safefile.v1.Outage"> & {
+  /**
+   * What has failed.
+   *
+   * @generated from field: safefile.v1.OutageKind kind = 1;
+   */
+  kind: OutageKind;
+
+  /**
+   * The address of the replica or server, as in ReplicaReport and RedisReport.
+   *
+   * @generated from field: string address = 2;
+   */
+  address: string;
+
+  /**
+   * What happened and what to do, for people.
+   *
+   * @generated from field: string message = 3;
+   */
+  message: string;
+
+  /**
+   * The replica's run. Empty for Redis.
+   *
+   * @generated from field: string incarnation = 4;
+   */
+  incarnation: string;
+
+  /**
+   * When the replica was last known to work. Unset for Redis.
+   *
+   * @generated from field: google.protobuf.Timestamp last_seen_time = 5;
+   */
+  lastSeenTime?: Timestamp | undefined;
+
+  /**
+   * For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+   *
+   * @generated from field: repeated string replicas = 6;
+   */
+  replicas: string[];
+};
+
+/**
+ * Describes the message safefile.v1.Outage.
+ * Use `create(OutageSchema)` to create a new message.
+ */
+export const OutageSchema: GenMessage<Outage> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 11);
+
+/**
+ * Which parts of the cluster work now.
+ *
+ * @generated from message safefile.v1.Availability
+ */
+export type Availability = Message<"safefile.v1.Availability"> & {
+  /**
+   * The replicas that are in the state SERVING and not silent, also those that cannot reach Redis.
+   *
+   * @generated from field: int32 replicas_serving = 1;
+   */
+  replicasServing: number;
+
+  /**
+   * Replicas first, then Redis servers. Empty when nothing is missing.
+   *
+   * @generated from field: repeated safefile.v1.Outage outages = 2;
+   */
+  outages: Outage[];
+};
+
+/**
+ * Describes the message safefile.v1.Availability.
+ * Use `create(AvailabilitySchema)` to create a new message.
+ */
+export const AvailabilitySchema: GenMessage<Availability> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 12);
+
+/**
  * The state of the service.
  *
  * @generated from message safefile.v1.GetReportResponse
@@ -835,6 +944,13 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
    * @generated from field: repeated string warnings = 16;
    */
   warnings: string[];
+
+  /**
+   * Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+   *
+   * @generated from field: safefile.v1.Availability availability = 17;
+   */
+  availability?: Availability | undefined;
 };
 
 /**
@@ -842,7 +958,7 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
  * Use `create(GetReportResponseSchema)` to create a new message.
  */
 export const GetReportResponseSchema: GenMessage<GetReportResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 11);
+  messageDesc(file_safefile_v1_admin_service, 13);
 
 /**
  * The events to watch.
@@ -887,7 +1003,7 @@ export type WatchEventsRequest = Message<"safefile.v1.WatchEventsRequest"> & {
  * Use `create(WatchEventsRequestSchema)` to create a new message.
  */
 export const WatchEventsRequestSchema: GenMessage<WatchEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 12);
+  messageDesc(file_safefile_v1_admin_service, 14);
 
 /**
  * The state of a replica has changed.
@@ -922,7 +1038,7 @@ export type ReplicaChange = Message<"safefile.v1.ReplicaChange"> & {
  * Use `create(ReplicaChangeSchema)` to create a new message.
  */
 export const ReplicaChangeSchema: GenMessage<ReplicaChange> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 13);
+  messageDesc(file_safefile_v1_admin_service, 15);
 
 /**
  * A limit is nearly or completely reached, such as space, memory or a queue.
@@ -957,7 +1073,7 @@ export type LimitNotice = Message<"safefile.v1.LimitNotice"> & {
  * Use `create(LimitNoticeSchema)` to create a new message.
  */
 export const LimitNoticeSchema: GenMessage<LimitNotice> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 14);
+  messageDesc(file_safefile_v1_admin_service, 16);
 
 /**
  * Events may be missing here, because the token was too old or the client too slow.
@@ -972,7 +1088,7 @@ export type EventGap = Message<"safefile.v1.EventGap"> & {
  * Use `create(EventGapSchema)` to create a new message.
  */
 export const EventGapSchema: GenMessage<EventGap> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 15);
+  messageDesc(file_safefile_v1_admin_service, 17);
 
 /**
  * Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -987,7 +1103,7 @@ export type EventHeartbeat = Message<"safefile.v1.EventHeartbeat"> & {
  * Use `create(EventHeartbeatSchema)` to create a new message.
  */
 export const EventHeartbeatSchema: GenMessage<EventHeartbeat> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 16);
+  messageDesc(file_safefile_v1_admin_service, 18);
 
 /**
  * One event.
@@ -1092,7 +1208,7 @@ export type WatchEventsResponse = Message<"safefile.v1.WatchEventsResponse"> & {
  * Use `create(WatchEventsResponseSchema)` to create a new message.
  */
 export const WatchEventsResponseSchema: GenMessage<WatchEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 17);
+  messageDesc(file_safefile_v1_admin_service, 19);
 
 /**
  * The audit events to list. They must match all fields that are set.
@@ -1164,7 +1280,7 @@ export type ListAuditEventsRequest = Message<"safefile.v1.ListAuditEventsRequest
  * Use `create(ListAuditEventsRequestSchema)` to create a new message.
  */
 export const ListAuditEventsRequestSchema: GenMessage<ListAuditEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 18);
+  messageDesc(file_safefile_v1_admin_service, 20);
 
 /**
  * A call that was carried out or refused.
@@ -1336,7 +1452,7 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
  * Use `create(AuditEventSchema)` to create a new message.
  */
 export const AuditEventSchema: GenMessage<AuditEvent> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 19);
+  messageDesc(file_safefile_v1_admin_service, 21);
 
 /**
  * One page of audit events.
@@ -1378,7 +1494,7 @@ export type ListAuditEventsResponse = Message<"safefile.v1.ListAuditEventsRespon
  * Use `create(ListAuditEventsResponseSchema)` to create a new message.
  */
 export const ListAuditEventsResponseSchema: GenMessage<ListAuditEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 20);
+  messageDesc(file_safefile_v1_admin_service, 22);
 
 /**
  * The audit trail to verify.
@@ -1407,7 +1523,7 @@ export type VerifyAuditRequest = Message<"safefile.v1.VerifyAuditRequest"> & {
  * Use `create(VerifyAuditRequestSchema)` to create a new message.
  */
 export const VerifyAuditRequestSchema: GenMessage<VerifyAuditRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 21);
+  messageDesc(file_safefile_v1_admin_service, 23);
 
 /**
  * What the verification found.
@@ -1470,7 +1586,7 @@ export type VerifyAuditResponse = Message<"safefile.v1.VerifyAuditResponse"> & {
  * Use `create(VerifyAuditResponseSchema)` to create a new message.
  */
 export const VerifyAuditResponseSchema: GenMessage<VerifyAuditResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 22);
+  messageDesc(file_safefile_v1_admin_service, 24);
 
 /**
  * The replica to drain.
@@ -1514,7 +1630,7 @@ export type DrainReplicaRequest = Message<"safefile.v1.DrainReplicaRequest"> & {
  * Use `create(DrainReplicaRequestSchema)` to create a new message.
  */
 export const DrainReplicaRequestSchema: GenMessage<DrainReplicaRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 23);
+  messageDesc(file_safefile_v1_admin_service, 25);
 
 /**
  * The replica is drained, and ends after this answer.
@@ -1556,7 +1672,7 @@ export type DrainReplicaResponse = Message<"safefile.v1.DrainReplicaResponse"> &
  * Use `create(DrainReplicaResponseSchema)` to create a new message.
  */
 export const DrainReplicaResponseSchema: GenMessage<DrainReplicaResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 24);
+  messageDesc(file_safefile_v1_admin_service, 26);
 
 /**
  * The state of a replica.
@@ -1621,6 +1737,47 @@ export const ReplicaStateSchema: GenEnum<ReplicaState> = /*@__PURE__*/
   enumDesc(file_safefile_v1_admin_service, 0);
 
 /**
+ * What has failed.
+ *
+ * @generated from enum safefile.v1.OutageKind
+ */
+export enum OutageKind {
+  /**
+   * Not used by the server.
+   *
+   * @generated from enum value: OUTAGE_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A replica has ended without being told to stop.
+   *
+   * @generated from enum value: OUTAGE_KIND_REPLICA_DEAD = 1;
+   */
+  REPLICA_DEAD = 1,
+
+  /**
+   * A replica has not reported for twice `reportMs` plus `incarnationDeadMs`, and is not known to be dead.
+   *
+   * @generated from enum value: OUTAGE_KIND_REPLICA_SILENT = 2;
+   */
+  REPLICA_SILENT = 2,
+
+  /**
+   * A Redis server does not answer one or more of the serving replicas.
+   *
+   * @generated from enum value: OUTAGE_KIND_REDIS_UNREACHABLE = 3;
+   */
+  REDIS_UNREACHABLE = 3,
+}
+
+/**
+ * Describes the enum safefile.v1.OutageKind.
+ */
+export const OutageKindSchema: GenEnum<OutageKind> = /*@__PURE__*/
+  enumDesc(file_safefile_v1_admin_service, 1);
+
+/**
  * How soon an event needs attention.
  *
  * @generated from enum safefile.v1.EventSeverity
@@ -1659,7 +1816,7 @@ export enum EventSeverity {
  * Describes the enum safefile.v1.EventSeverity.
  */
 export const EventSeveritySchema: GenEnum<EventSeverity> = /*@__PURE__*/
-  enumDesc(file_safefile_v1_admin_service, 1);
+  enumDesc(file_safefile_v1_admin_service, 2);
 
 /**
  * Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has

@@ -1,0 +1,33 @@
+import { AdminService, type GetVersionResponse, OutageKind } from "@safefile/client";
+import { type CommandContext, count } from "../command-context.js";
+import { outageText } from "../report/sections.js";
+import { nameOf, timeText } from "../shown.js";
+
+const line = (title: string, text: string): string => title.padEnd(16) + text;
+
+/** The part of `status` about replicas and Redis servers. Only administrators may know them. */
+export async function clusterPart({ client, volume, signal }: CommandContext, { mayAdminister }: GetVersionResponse) {
+  if (!mayAdminister) return { document: {}, lines: [] };
+  const request = { volume, availabilityOnly: true };
+  const { availability } = await client.call(AdminService.method.getReport, request, { signal });
+  if (!availability) {
+    const text = "not known to a replica before 0.5.0; `safefile report` lists the replicas";
+    return { document: { cluster: null }, lines: [line("cluster", text)] };
+  }
+  const { replicasServing, outages } = availability;
+  const documents = outages.map(({ kind, address, message, incarnation, lastSeenTime, replicas }) => ({
+    kind: nameOf(OutageKind, kind),
+    address,
+    message,
+    incarnation,
+    lastSeenTime: timeText(lastSeenTime),
+    replicas,
+  }));
+  return {
+    document: { cluster: { replicasServing, outages: documents } },
+    lines: [
+      line("cluster", `${count(replicasServing, "replica")} serving${outages.length === 0 ? ", no outage" : ""}`),
+      ...outages.map((outage) => line("OUTAGE", outageText(outage))),
+    ],
+  };
+}

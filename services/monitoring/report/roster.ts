@@ -1,0 +1,39 @@
+import type { ExpendableFiles } from "../../volume/expendable.js";
+import { parsePageName, type ReplicaStatus, type ReportPage, readPage } from "./page.js";
+
+/** How many incarnations are read, the most recently active first. Only a crash loop makes more within a week. */
+const INCARNATIONS_MAX = 1_000;
+const READS_PARALLEL = 8;
+
+/** The last status of each incarnation that has a page on the volume, whatever the window of a report is. */
+export class Roster {
+  /** The statuses of incarnations that have ended, which need no second read. */
+  private ended = new Map<string, ReplicaStatus>();
+
+  constructor(private readonly files: ExpendableFiles) {}
+
+  /** By incarnation. `own` has pages that are newer than their files. An unreadable page is left out. */
+  async read(own: ReadonlyMap<string, ReportPage>, signal: AbortSignal): Promise<Map<string, ReplicaStatus>> {
+    const newestFirst = [...own.keys(), ...(await this.files.list())]
+      .flatMap((name) => parsePageName(name) ?? [])
+      .sort((left, right) => right.startMs - left.startMs);
+    const lastPages = [...Map.groupBy(newestFirst, ({ incarnation }) => incarnation).values()]
+      .slice(0, INCARNATIONS_MAX)
+      .map((pages) => pages[0]!);
+    const statuses = new Map<string, ReplicaStatus>();
+    for (let at = 0; at < lastPages.length; at += READS_PARALLEL) {
+      signal.throwIfAborted();
+      const reads = lastPages.slice(at, at + READS_PARALLEL).map(async ({ name, incarnation }) => {
+        const status = this.ended.get(incarnation) ?? (own.get(name) ?? (await readPage(this.files, name)))?.status;
+        if (status) statuses.set(incarnation, status);
+      });
+      await Promise.all(reads);
+    }
+    return statuses;
+  }
+
+  /** Replaces the cached statuses by those of `ended`, which will not change any more. */
+  cache(ended: readonly { readonly incarnation: string; readonly status: ReplicaStatus }[]): void {
+    this.ended = new Map(ended.map(({ incarnation, status }) => [incarnation, { ...status, load: undefined }]));
+  }
+}
