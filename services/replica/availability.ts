@@ -88,9 +88,9 @@ export class Availability {
   /** The first step of a drain. The only replica of a volume keeps its port, since its readers have nowhere to go. */
   async sendCallersAway(): Promise<void> {
     const { server, peers } = this.components;
+    const others = await within(PEERS_MS_MAX, peers.summary()).catch(() => undefined);
     this.isServing = false;
     this.report();
-    const others = await within(PEERS_MS_MAX, peers.summary()).catch(() => undefined);
     if (others?.count === 0) return;
     void server.goAway();
     await pause(IN_FLIGHT_MS);

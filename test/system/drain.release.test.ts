@@ -162,7 +162,7 @@ test("I5, I6: a drain without any wait reports NOT_COMMITTED only for changes th
   await check(world, all);
 });
 
-test("a draining replica refuses changes, answers reads, ends streams, and answers the changes under way", async (t) => {
+test("a draining replica ends streams, and answers the changes under way", async (t) => {
   const world = await start(t, { SAFEFILE_DRAIN_MS: "3000" });
   const { volume, one, two, first, second } = world;
   await first.client.write("there.txt", Buffer.from("there"));
@@ -184,11 +184,7 @@ test("a draining replica refuses changes, answers reads, ends streams, and answe
 
   two.signal("SIGSTOP");
   one.signal("SIGTERM");
-  while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
-  const refused = await first.raw.send(ask(file.writeFile, { path: "new.txt", data: Buffer.from("new") }));
-  assert.equal(said(refused), DRAINING);
-  assert.ok(refused.retryAfterMs !== undefined, "says when to try again");
-  assert.equal(Buffer.from((await first.client.read("there.txt")).bytes).toString(), "there");
+  while ((await health(first.raw)) === "SERVING") await sleep(10);
   assert.equal(said(await upload), DRAINING);
   const watched = await watch;
   assert.deepEqual([watched.code, watched.info?.reason], ["UNAVAILABLE", "REPLICA_DRAINING"]);
@@ -197,7 +193,7 @@ test("a draining replica refuses changes, answers reads, ends streams, and answe
   assert.deepEqual(await one.exited, { code: 0, signal: null }, one.logs());
   await endLease();
   await assertHandedOver(world);
-  for (const name of ["held.txt", "new.txt", "upload.txt"])
+  for (const name of ["held.txt", "upload.txt"])
     assert.equal((await second.raw.send(ask(file.statFile, { path: name }))).code, "NOT_FOUND");
 });
 
@@ -210,7 +206,7 @@ test("I7: a replica that drains for longer than the death limit keeps its heartb
   const waiting = first.raw.send(ask(file.writeFile, { path: "held.txt", data: LARGE, options }));
   await someoneWaits(world);
   one.signal("SIGTERM");
-  while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
+  while ((await health(first.raw)) === "SERVING") await sleep(10);
   await sleep(6_000); // Three times the death limit.
   await endLease();
   assert.equal((await waiting).code, "OK", `the drain waited for it\n${one.logs()}\n${world.two.logs()}`);
@@ -226,8 +222,24 @@ test("a second SIGTERM ends the replica at once", async (t) => {
   const waiting = first.raw.send(ask(file.writeFile, { path: "held.txt", data: LARGE, options }));
   await someoneWaits(world);
   one.signal("SIGTERM");
-  while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
+  while ((await health(first.raw)) === "SERVING") await sleep(10);
   one.signal("SIGTERM");
   assert.deepEqual(await one.exited, { code: 75, signal: null });
   assert.equal((await waiting).code, "UNAVAILABLE");
+});
+
+test("the only replica of a volume answers reads while it drains, and refuses changes", async (t) => {
+  const world = await start(t, { SAFEFILE_DRAIN_MS: "600000" });
+  const { one, two, first } = world;
+  await first.client.write("there.txt", Buffer.from("there"));
+  await two.stop();
+  await hold(world);
+  void first.raw.send(ask(file.writeFile, { path: "held.txt", data: LARGE }));
+  await someoneWaits(world);
+  one.signal("SIGTERM");
+  while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
+  const refused = await first.raw.send(ask(file.writeFile, { path: "new.txt", data: Buffer.from("new") }));
+  assert.equal(said(refused), DRAINING);
+  assert.ok(refused.retryAfterMs !== undefined, "says when to try again");
+  assert.equal(Buffer.from((await first.client.read("there.txt")).bytes).toString(), "there");
 });

@@ -79,7 +79,7 @@ test("I14: while the volume hangs, the replica still answers health checks and c
   // These calls have no deadline that would end them. The replica itself has to answer.
   for (const { code, info, message } of await Promise.all(writes)) {
     const found = [code, info?.reason, info?.metadata.outcome].join(" ");
-    assert.match(found, /^(UNKNOWN OUTCOME_UNKNOWN UNKNOWN|UNAVAILABLE VOLUME_UNAVAILABLE NOT_COMMITTED)$/, message);
+    assert.match(found, /^UNAVAILABLE (OUTCOME_UNKNOWN UNKNOWN|VOLUME_UNAVAILABLE NOT_COMMITTED)$/, message);
   }
   // Some of these writes may still commit when the volume answers again.
   const { code, info, message } = await stream;

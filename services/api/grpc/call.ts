@@ -12,20 +12,20 @@ import {
   VolumeUnavailableError,
   WatchRenewedError,
 } from "../../errors/index.js";
-import { pause } from "../../model/waiting.js";
 import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
-import { type CallHoldings, type CallPlaceLimits, CallPlaces } from "./call-places.js";
+import { type CallPlaceLimits, CallPlaces } from "./call-places.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
-import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
+import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import type { Request } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
+import { isChange, type OpenCall, reasonOf, turnOf } from "./open-call.js";
 import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
@@ -97,31 +97,6 @@ export interface CallsDependencies {
   readonly volumeAnswers: boolean;
   /** Why a call is refused although the volume answers: what it would read may not be as it was acknowledged. */
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
-}
-
-/** A call that has not been answered yet. The steps of `Calls.handle` fill in the fields that are not read-only. */
-interface OpenCall {
-  readonly method: DescMethod;
-  readonly wire: Wire;
-  /** Takes the answer, unless the method streams its answers. */
-  readonly callback: UnaryCallback | undefined;
-  readonly span: RpcSpan;
-  readonly audit: AuditedCall | undefined;
-  readonly facts: Map<string, string>;
-  readonly ended: Ended;
-  /**
-   * Aborted when the replica drains, or the caller loses its rights. It ends watches, and streams of requests that
-   * still arrive; a change that was received goes on. Undefined for all other calls.
-   */
-  readonly drained: AbortController | undefined;
-  caller: Caller;
-  allowance: Allowance | undefined;
-  holdings: CallHoldings | undefined;
-  rights: Rights;
-  admission: Admission | undefined;
-  /** Why the caller may no longer make the call. */
-  withdrawal: unknown;
-  isRepeatable?: true;
 }
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
@@ -366,21 +341,6 @@ const contextOf = (
   },
 });
 
-/** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
-async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
-  await pause(waitMs, signal);
-  signal.throwIfAborted();
-}
-
-/**
- * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller
- * needs this one. Only the error of a change stands, since it has the outcome.
- */
-function reasonOf(call: OpenCall): unknown {
-  if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
-  return isChange(call) ? undefined : call.withdrawal;
-}
-
 /** Node's timers, events and streams throw an error of their own when a signal stops them. Its cause is the signal's reason. */
 const behindAbort = (error: unknown): unknown =>
   error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;
@@ -400,6 +360,3 @@ function inputOf({ method, wire, audit, rights, admission, allowance, holdings, 
     return rights.admitPart(message)?.then(goOn) ?? goOn();
   });
 }
-
-/** Whether the call has begun a change: `Mutations` then puts the operation into its facts. */
-const isChange = ({ facts }: OpenCall): boolean => facts.has("operation_id");

@@ -312,7 +312,8 @@ export enum ErrorReason {
 
   /**
    * The change may have been committed or not: the outcome is UNKNOWN, and so is the gRPC code. Repeat the call with
-   * the request_id in the metadata. Once the volume answers, that returns the result.
+   * the request_id in the metadata. Once the volume answers, that returns the result. The code is UNAVAILABLE
+   * when the replica hangs or stops and the request has a request_id, so that clients repeat it at another replica.
    *
    * @generated from enum value: ERROR_REASON_OUTCOME_UNKNOWN = 102;
    */

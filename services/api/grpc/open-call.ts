@@ -1,0 +1,55 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+import type { Caller } from "../../access/caller.js";
+import { pause } from "../../model/waiting.js";
+import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
+import type { Admission } from "./admission.js";
+import type { AuditedCall } from "./audited-call.js";
+import type { CallHoldings } from "./call-places.js";
+import type { Allowance } from "./caller-limits.js";
+import type { Ended } from "./ended.js";
+import { isWatch } from "./method-kind.js";
+import type { Rights } from "./rights.js";
+import type { UnaryCallback, Wire } from "./wire.js";
+
+/** A call that has not been answered yet. The steps of `Calls.handle` fill in the fields that are not read-only. */
+export interface OpenCall {
+  readonly method: DescMethod;
+  readonly wire: Wire;
+  /** Takes the answer, unless the method streams its answers. */
+  readonly callback: UnaryCallback | undefined;
+  readonly span: RpcSpan;
+  readonly audit: AuditedCall | undefined;
+  readonly facts: Map<string, string>;
+  readonly ended: Ended;
+  /**
+   * Aborted when the replica drains, or the caller loses its rights. It ends watches, and streams of requests that
+   * still arrive; a change that was received goes on. Undefined for all other calls.
+   */
+  readonly drained: AbortController | undefined;
+  caller: Caller;
+  allowance: Allowance | undefined;
+  holdings: CallHoldings | undefined;
+  rights: Rights;
+  admission: Admission | undefined;
+  /** Why the caller may no longer make the call. */
+  withdrawal: unknown;
+  isRepeatable?: true;
+}
+
+/** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
+export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
+  await pause(waitMs, signal);
+  signal.throwIfAborted();
+}
+
+/**
+ * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller
+ * needs this one. Only the error of a change stands, since it has the outcome.
+ */
+export function reasonOf(call: OpenCall): unknown {
+  if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
+  return isChange(call) ? undefined : call.withdrawal;
+}
+
+/** Whether the call has begun a change: `Mutations` then puts the operation into its facts. */
+export const isChange = ({ facts }: OpenCall): boolean => facts.has("operation_id");
