@@ -6,35 +6,30 @@ import (
 	"net"
 	"slices"
 	"strings"
-
-	"google.golang.org/grpc/resolver"
 )
 
 const (
 	addressScheme = "safefile"
-	dnsScheme     = "dns:///"
+	dnsScheme     = "dns"
 	unixScheme    = "unix:"
 )
-
-// addresses gives gRPC a fixed list of addresses. Its pick_first policy uses the first that answers, and the next one
-// when that is gone.
-type addresses []string
 
 // endpoint is where the service is.
 type endpoint struct {
 	target string
-	// The addresses behind a target of addressScheme.
-	list addresses
+	// The scheme that resolverBuilder serves, and its addresses. Both are empty for a socket.
+	scheme string
+	list   []string
 	// Whether plain text stays on this machine.
 	local bool
 }
 
-// endpointOf reads one dns:///host:port or unix:path, which gRPC resolves, or a list of host:port.
+// endpointOf reads one dns:///host:port or unix:path, or a list of host:port.
 func endpointOf(text string) (endpoint, error) {
 	if strings.HasPrefix(text, unixScheme) {
 		return endpoint{target: text, local: true}, nil
 	}
-	name, isDNS := strings.CutPrefix(text, dnsScheme)
+	name, isDNS := strings.CutPrefix(text, dnsScheme+":///")
 	list, err := parseAddresses(name)
 	if err != nil {
 		return endpoint{}, err
@@ -42,10 +37,14 @@ func endpointOf(text string) (endpoint, error) {
 	if isDNS && len(list) > 1 {
 		return endpoint{}, fmt.Errorf("safefile: %q has more than one name", text)
 	}
-	found := endpoint{target: addressScheme + ":///" + list[0], list: list, local: !slices.ContainsFunc(list, isRemote)}
+	found := endpoint{scheme: addressScheme, list: list, local: !slices.ContainsFunc(list, isRemote)}
 	if isDNS {
-		found.target = text
+		found.scheme = dnsScheme
+		if strings.HasPrefix(list[0], ":") {
+			list[0] = "localhost" + list[0]
+		}
 	}
+	found.target = found.scheme + ":///" + list[0]
 	return found, nil
 }
 
@@ -55,8 +54,8 @@ func isRemote(address string) bool {
 	return host != "" && host != "localhost" && !ip.IsLoopback()
 }
 
-func parseAddresses(text string) (addresses, error) {
-	var found addresses
+func parseAddresses(text string) ([]string, error) {
+	var found []string
 	for part := range strings.SplitSeq(text, ",") {
 		part = strings.TrimSpace(part)
 		if err := checkAddress(part); err != nil {
@@ -85,26 +84,3 @@ func checkAddress(address string) error {
 	}
 	return nil
 }
-
-func (a addresses) Scheme() string { return addressScheme }
-
-func (a addresses) Build(
-	_ resolver.Target, conn resolver.ClientConn, _ resolver.BuildOptions,
-) (resolver.Resolver, error) {
-	var state resolver.State
-	for _, address := range a {
-		// gRPC looks up the host name when it dials. A TLS certificate must be for this name.
-		found := resolver.Address{Addr: address, ServerName: address}
-		state.Endpoints = append(state.Endpoints, resolver.Endpoint{Addresses: []resolver.Address{found}})
-	}
-	if err := conn.UpdateState(state); err != nil {
-		return nil, err
-	}
-	return a, nil
-}
-
-// OverrideAuthority is the host name that requests carry. Otherwise they would carry the text of the whole target.
-func (a addresses) OverrideAuthority(resolver.Target) string { return a[0] }
-
-func (a addresses) ResolveNow(resolver.ResolveNowOptions) {}
-func (a addresses) Close()                                {}

@@ -38,7 +38,7 @@ func (c *Client) ExportTree(ctx context.Context, request *safefilev1.ExportTreeR
 func (c *Client) ImportTree(
 	ctx context.Context, header *safefilev1.ImportHeader, archive io.Reader,
 ) (*safefilev1.ImportTreeResponse, error) {
-	header = inVolume(c, header)
+	header = underHeldLock(ctx, c.conn.locks, inVolume(c, header))
 	header.RequestId = cmp.Or(header.RequestId, newID())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net"
 	"time"
 
 	"google.golang.org/grpc"
@@ -72,10 +73,11 @@ type clientSettings struct {
 	profile     *string
 	given       access
 	dial        []grpc.DialOption
+	lookupHost  func(ctx context.Context, host string) ([]string, error)
 }
 
 func clientSettingsOf(options []ClientOption) clientSettings {
-	settings := clientSettings{deadline: deadlineDefault, idle: idleDefault}
+	settings := clientSettings{deadline: deadlineDefault, idle: idleDefault, lookupHost: net.DefaultResolver.LookupHost}
 	for _, option := range options {
 		option(&settings)
 	}
@@ -130,14 +132,16 @@ func WithCredentials(found credentials.TransportCredentials) ClientOption {
 	return func(s *clientSettings) { s.credentials = found }
 }
 
-// WithDialOptions adds options of gRPC, such as interceptors and stats handlers.
+// WithDialOptions adds options of gRPC, such as interceptors and stats handlers. They apply to each attempt, at every
+// replica. A service config turns failover off unless it has "loadBalancingConfig":[{"safefile_failover":{}}].
 func WithDialOptions(options ...grpc.DialOption) ClientOption {
 	return func(s *clientSettings) { s.dial = append(s.dial, options...) }
 }
 
-// New makes a client of the service at address: host:port, or several separated by commas. The client uses the first
-// that answers, and the next one when that is gone. It connects at the first call. One dns:///host:port, whose name has
-// an address for each replica, does the same; unix:path is a socket. New reads no profile; [FromEnvironment] does.
+// New makes a client of the service at address: host:port, or several separated by commas. One name with an address
+// for each replica does the same as a list, with or without dns:///; unix:path is a socket. The client connects at the
+// first call. It stays with the first replica that answers, until a call there is UNAVAILABLE or it is silent for 5 s.
+// New reads no profile; [FromEnvironment] does.
 func New(address string, options ...ClientOption) (*Client, error) {
 	settings := clientSettingsOf(options)
 	if settings.profile != nil {
@@ -169,13 +173,18 @@ func connect(address string, settings clientSettings) (*Client, error) {
 		// Otherwise gRPC would expect the name of each address, which the resolver gives it.
 		settings.dial = append(settings.dial, grpc.WithAuthority(name))
 	}
+	failover := newFailover()
+	// These follow the caller's options, so they see each call as it is sent, with the span of an instrumentation.
+	settings.dial = append(settings.dial,
+		grpc.WithChainUnaryInterceptor(failover.interceptUnary),
+		grpc.WithChainStreamInterceptor(failover.interceptStream),
+		grpc.WithStatsHandler(sentHandler{}),
+		grpc.WithResolvers(resolverBuilder{found, failover, settings.lookupHost}),
+	)
 	connection, err := grpc.NewClient(found.target, append([]grpc.DialOption{
-		grpc.WithResolvers(found.list),
+		grpc.WithDefaultServiceConfig(balancerConfig),
 		grpc.WithTransportCredentials(settings.credentials),
 		grpc.WithUserAgent("safefile-go/" + Version),
-		grpc.WithChainUnaryInterceptor(traceUnary),
-		grpc.WithChainStreamInterceptor(traceStream),
-		grpc.WithStatsHandler(sentHandler{}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 		grpc.WithInitialWindowSize(streamWindowBytes),
 		grpc.WithInitialConnWindowSize(connectionWindowBytes),
@@ -197,7 +206,7 @@ func connect(address string, settings clientSettings) (*Client, error) {
 	shared := &conn{
 		grpc: connection, retry: retry, deadline: settings.deadline, idle: settings.idle,
 		renews: settings.token != nil && !settings.fixedToken, onRefused: settings.onRefused,
-		locks: &ownLocks{byID: map[string]ownLock{}}, mayKeepMessages: hasOwnDialOptions,
+		locks: newOwnLocks(), failover: failover, mayKeepMessages: hasOwnDialOptions,
 	}
 	client := &Client{
 		grpc:     connection,
@@ -238,11 +247,14 @@ func (s *clientSettings) check(address string, local bool) error {
 }
 
 // Close closes the connection and ends the calls that use it.
-func (c *Client) Close() error { return c.grpc.Close() }
+func (c *Client) Close() error {
+	c.conn.failover.silence.close()
+	return c.grpc.Close()
+}
 
 // Conn is the connection for the generated stubs: safefilev1.NewAdminServiceClient(client.Conn()). Unary calls have the
 // same deadline, repeats and errors as the methods of Client, and a change without a request id gets one. Streams have
-// the same errors.
+// the same errors. Both fail over with the client. The locks of a context are added to unary calls only.
 func (c *Client) Conn() grpc.ClientConnInterface { return c.conn }
 
 // Stat describes the file or directory at a path; "" is the root.

@@ -23,6 +23,7 @@ import (
 // conn adds the client's deadline, repeats and errors to every call. Generated stubs can use it, too.
 type conn struct {
 	grpc     *grpc.ClientConn
+	failover *failover
 	retry    RetryPolicy
 	deadline time.Duration
 	idle     time.Duration
@@ -48,6 +49,8 @@ func (c *conn) reusable(sent []byte) []byte {
 func (c *conn) newRetry() *retry {
 	found := newRetry(c.retry)
 	found.renews, found.onRefused = c.renews, c.onRefused
+	found.failover = c.failover
+	found.noteMoves()
 	return found
 }
 
@@ -194,17 +197,23 @@ type sentMark struct{ atomic.Bool }
 
 type sentKey struct{}
 
-// sentHandler sets the sentMark in the context of a call.
+// sentHandler gives a call its traceparent, and records where and whether it was sent.
 type sentHandler struct{}
 
-func (sentHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+func (sentHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
+	return traced(ctx)
+}
 
 func (sentHandler) HandleRPC(ctx context.Context, event stats.RPCStats) {
-	if _, ok := event.(*stats.OutPayload); !ok {
-		return
-	}
-	if sent, ok := ctx.Value(sentKey{}).(*sentMark); ok {
-		sent.Store(true)
+	switch event := event.(type) {
+	case *stats.OutHeader:
+		if call := openCallOf(ctx); call != nil {
+			call.setPeer(event.RemoteAddr)
+		}
+	case *stats.OutPayload:
+		if sent, ok := ctx.Value(sentKey{}).(*sentMark); ok {
+			sent.Store(true)
+		}
 	}
 }
 

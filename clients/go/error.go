@@ -56,7 +56,7 @@ type Error struct {
 	// Message is a sentence for people.
 	Message string
 	// Reason is the name of a safefilev1.ErrorReason without its prefix, as in "LOCK_FENCED". Empty when the error does
-	// not come from the service itself.
+	// not come from the service itself, except for "LOCK_LOST".
 	Reason string
 	// Outcome is set for every failed change. It may be empty for a failed read.
 	Outcome Outcome
@@ -74,7 +74,12 @@ type Error struct {
 	Resource *Resource
 
 	cause error
+	// Whether the client has set Reason, which then says nothing about the outcome.
+	hasOwnReason bool
 }
+
+// isAnswer reports whether the error comes from the service.
+func (e *Error) isAnswer() bool { return e.Reason != "" && !e.hasOwnReason }
 
 // Error returns the code, the reason if there is one, and the message.
 func (e *Error) Error() string {
@@ -207,20 +212,26 @@ func errorFrom(ctx context.Context, err error) *Error {
 	if errors.As(err, &found) {
 		return found
 	}
-	held := status.Convert(err)
-	found = decoded(held.Proto())
-	found.cause = err
-	found.explainProxy()
+	found = statusOf(err)
 	if why := ctx.Err(); why != nil && found.Reason == "" && found.Code == status.FromContextError(why).Code() {
 		return endedBy(ctx)
 	}
 	return found
 }
 
-// How gRPC reports the answers of a proxy.
+// statusOf decodes an error of gRPC.
+func statusOf(err error) *Error {
+	found := decoded(status.Convert(err).Proto())
+	found.cause = err
+	found.explainProxy()
+	return found
+}
+
+// How gRPC reports the answers of a proxy, and a stream that ends without a status.
 var (
 	tooLarge    = regexp.MustCompile(`HTTP status code received from server: 413\b`)
-	streamBroke = regexp.MustCompile(`RST_STREAM with error code: (NO|PROTOCOL|INTERNAL)_ERROR`)
+	streamBroke = regexp.MustCompile(
+		`RST_STREAM with error code: ((NO|PROTOCOL|INTERNAL)_ERROR|CANCEL)|without sending trailers|^unexpected EOF$`)
 )
 
 // explainProxy gives the error of a proxy the code that the service would use.
@@ -231,8 +242,8 @@ func (e *Error) explainProxy() {
 		e.Code, e.Outcome = codes.ResourceExhausted, NotCommitted
 		e.Message = "A proxy refused the request as too large (HTTP 413). Nothing was changed. " +
 			"Raise the proxy's limit; in nginx it is client_max_body_size."
-	case e.Code == codes.Internal && streamBroke.MatchString(e.Message):
-		// A proxy resets the stream when it has lost its replica.
+	case (e.Code == codes.Internal || e.Code == codes.Canceled) && streamBroke.MatchString(e.Message):
+		// A proxy resets the stream when it has lost its replica, and so does a replica that exits.
 		e.Code = codes.Unavailable
 	}
 }
@@ -244,7 +255,19 @@ func endedBy(ctx context.Context) *Error {
 	if errors.Is(why, context.DeadlineExceeded) {
 		found.Code, found.Message = codes.DeadlineExceeded, "The call took longer than its deadline."
 	}
+	if lost, ok := errors.AsType[*Error](context.Cause(ctx)); ok && lost.Reason == "LOCK_LOST" {
+		message := "The call was cancelled, because its lock is lost."
+		return lockLost(lost.Metadata["lock_id"], message, errors.Join(why, lost))
+	}
 	return found
+}
+
+// lockLost is the LOCK_LOST that the client reports by itself.
+func lockLost(lockID, what string, cause error) *Error {
+	return &Error{
+		Code: codes.Aborted, Reason: "LOCK_LOST", Message: what + " Acquire a new lock, and read the files again.",
+		Metadata: map[string]string{"lock_id": lockID}, cause: cause, hasOwnReason: true,
+	}
 }
 
 // settle sets the outcome of a failed change where the service gave none.
@@ -253,7 +276,7 @@ func (e *Error) settle(requestID string, began bool, unanswered Outcome) *Error 
 		return e
 	}
 	if e.Outcome == "" {
-		said := e.Reason != "" && e.Reason != "OUTCOME_UNKNOWN" && e.Reason != "INTERNAL"
+		said := e.isAnswer() && e.Reason != "OUTCOME_UNKNOWN" && e.Reason != "INTERNAL"
 		switch {
 		case said, !began, e.Code == codes.Unimplemented, e.Code == codes.Unauthenticated:
 			e.Outcome = NotCommitted

@@ -56,9 +56,9 @@ func followAtMost[M any](
 		position, canResume, begun := from, true, 0
 		// Returns true when the stream has ended, or the caller wants no more messages.
 		attempt := func() (bool, error) {
-			ctx, cancel := context.WithCancel(ctx)
-			defer cancel()
-			idle := idleTimer{cancel: cancel}
+			ctx, cancel := context.WithCancelCause(ctx)
+			defer cancel(nil)
+			idle := idleTimer{cancel: func() { cancel(silenceError(conn.idle)) }}
 			stream, err := start(ctx, position)
 			if err != nil {
 				return false, err

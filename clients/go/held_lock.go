@@ -2,10 +2,10 @@ package safefile
 
 import (
 	"context"
+	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"google.golang.org/grpc/codes"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
 )
@@ -13,6 +13,9 @@ import (
 const (
 	// The pause after a failed renewal. Renewals are repeated until the lock expires.
 	renewAgain = 200 * time.Millisecond
+	// An attempt to renew takes this long at most, or a sixth of the time to live if that is longer. So a silent
+	// replica behind a proxy does not use up the time of the lock.
+	renewAttempt = 5 * time.Second
 	// How long a release may take. The lock expires by itself, so the caller need not wait longer.
 	releaseWait = 5 * time.Second
 )
@@ -22,6 +25,12 @@ type HeldLock struct {
 	locks *Locks
 	lock  *safefilev1.Lock
 	ttl   time.Duration
+	// The default session of the locks that are acquired in its scope.
+	session string
+	// The first exclusive path that the caller named.
+	firstPath string
+	// Whether the lock was held until its release. Only then it leaves its scope.
+	isReleased atomic.Bool
 
 	// Ends when the lock is lost, or may be.
 	lost context.Context
@@ -39,13 +48,7 @@ type HeldLock struct {
 	failure error
 }
 
-// holdFrom keeps a lock renewed. The lock lasts for at least ttl after asked, when the last renewal was requested.
-func holdFrom(locks *Locks, lock *safefilev1.Lock, ttl time.Duration, asked time.Time) *HeldLock {
-	held := newHeldLock(locks, lock, ttl, asked)
-	held.renewed.Go(held.renew)
-	return held
-}
-
+// newHeldLock makes a lock that lasts for at least ttl after asked, when the last renewal was requested.
 func newHeldLock(locks *Locks, lock *safefilev1.Lock, ttl time.Duration, asked time.Time) *HeldLock {
 	held := &HeldLock{locks: locks, lock: lock, ttl: ttl, ends: asked.Add(ttl)}
 	held.lost, held.lose = context.WithCancelCause(context.Background())
@@ -53,30 +56,40 @@ func newHeldLock(locks *Locks, lock *safefilev1.Lock, ttl time.Duration, asked t
 	return held
 }
 
+// keepRenewed starts the renewals.
+func (h *HeldLock) keepRenewed() {
+	own := h.locks.client.conn.locks
+	own.addHeld(h)
+	context.AfterFunc(h.lost, func() { own.takeHeld(h.ID()) })
+	h.renewed.Go(h.renew)
+}
+
 // ID is the argument of [UnderLock].
 func (h *HeldLock) ID() string { return h.lock.GetLockId() }
 
-// Context returns a context that ends when the lock is lost. Until the lock is released, a change of this client with
-// that context uses the lock if it would otherwise wait for it. So does a restore, an import or a tree job whose path the
-// lock covers; such a job fails if the lock ends first. A shared lock is never used. Call cancel when the work is done.
+// Context returns a context that ends when the lock is lost. Until the lock is released, it fences each change of this
+// client with that context, whatever its path: after the loss they fail with LOCK_LOST. A change does not wait for the
+// lock's exclusive paths. A job that is only started does, unless it names the lock. Call cancel when the work is done.
 func (h *HeldLock) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
 	ctx, end := context.WithCancelCause(h.locks.client.conn.locks.carry(parent, h))
 	stop := context.AfterFunc(h.lost, func() { end(h.Err()) })
 	return ctx, func() {
 		stop()
-		end(nil)
+		end(h.Err())
 	}
 }
 
 // Lock is the lock as it was acquired.
 func (h *HeldLock) Lock() *safefilev1.Lock { return h.lock }
 
-// FencingToken is that of the first path. It rises with every exclusive holder.
-func (h *HeldLock) FencingToken() int64 {
-	if targets := h.lock.GetTargets(); len(targets) > 0 {
-		return targets[0].GetFencingToken()
+// FencingToken is that of the first exclusive path that was named. It rises with every exclusive holder.
+func (h *HeldLock) FencingToken() (token int64) {
+	for _, held := range h.lock.GetTargets() {
+		if !isShared(held) && (token == 0 || held.GetTarget().GetPath() == h.firstPath) {
+			token = held.GetFencingToken()
+		}
 	}
-	return 0
+	return token
 }
 
 // Lost is closed when the lock is lost, or may be.
@@ -85,7 +98,7 @@ func (h *HeldLock) Lost() <-chan struct{} {
 	return h.lost.Done()
 }
 
-// Err says why the lock is lost: LOCK_LOST, or why it could not be renewed in time. Nil while the lock is held.
+// Err is LOCK_LOST once the lock is lost, and wraps the last failed renewal. Nil while the lock is held.
 func (h *HeldLock) Err() error {
 	h.notice()
 	return context.Cause(h.lost)
@@ -100,13 +113,11 @@ func (h *HeldLock) notice() bool {
 	if h.ending.Err() != nil || time.Now().Before(ends) {
 		return false
 	}
-	if failure == nil {
-		failure = &Error{
-			Code: codes.Aborted, Message: "The lock ran out before it was renewed.",
-			Metadata: map[string]string{"lock_id": h.ID()},
-		}
+	message := fmt.Sprintf("The lock %s ran out before it was renewed, so another program may hold it.", h.ID())
+	if failure != nil {
+		message += fmt.Sprintf(" The last renewal failed (%v).", failure)
 	}
-	h.lose(failure)
+	h.lose(lockLost(h.ID(), message, failure))
 	return true
 }
 
@@ -124,6 +135,7 @@ func (h *HeldLock) Release(ctx context.Context) (released bool, err error) {
 // leave releases the lock and ignores errors, because the lock expires by itself.
 func (h *HeldLock) leave(ctx context.Context) {
 	h.once.Do(func() {
+		h.notice()
 		h.end()
 		h.renewed.Wait()
 		h.locks.leave(ctx, h.ID())
@@ -149,7 +161,7 @@ func (h *HeldLock) renew() {
 		if h.notice() {
 			return
 		}
-		ctx, cancel := context.WithDeadline(h.ending, ends)
+		ctx, cancel := context.WithTimeout(h.ending, min(time.Until(ends), max(renewAttempt, h.ttl/6)))
 		_, err := h.locks.Renew(ctx, h.ID(), TTL(h.ttl))
 		cancel()
 		switch {

@@ -62,6 +62,7 @@ func TestHeldLockIsLost(t *testing.T) {
 				if !errors.Is(err, reasonError(c.reason)) || c.mine != nil && !errors.Is(err, c.mine) || fencing != 7 {
 					t.Errorf("ended with %v, token %d", err, fencing)
 				}
+				expectLockLost(t, err)
 				if renewed.Load() < 3 || released.Load() != 1 {
 					t.Errorf("renewed %d times, released %d times", renewed.Load(), released.Load())
 				}

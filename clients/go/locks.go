@@ -1,9 +1,11 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/safefile/safefile/clients/go/safefilev1"
@@ -39,13 +41,22 @@ func Paths(paths ...string) []LockTarget {
 func (l *Locks) Acquire(
 	ctx context.Context, targets []LockTarget, options ...LockOption,
 ) (*safefilev1.Lock, error) {
-	s := settingsOf(l.client, options)
+	return l.acquire(ctx, targets, settingsOf(l.client, options))
+}
+
+// acquire leaves the session that it has chosen in s.
+func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) (*safefilev1.Lock, error) {
 	if err := s.checkGuards(); err != nil {
 		return nil, err
 	}
+	requestID := s.mutation().GetRequestId()
+	if scope := l.client.conn.locks.scope(ctx); len(scope) > 0 {
+		s.lock.session = cmp.Or(s.lock.session, scope[0].session)
+	}
+	s.lock.session = cmp.Or(s.lock.session, requestID)
 	request := &safefilev1.AcquireLockRequest{
 		Volume: s.volume, Ttl: durationOf(s.lock.ttl), LockWait: durationOf(s.lockWait), Priority: s.priority,
-		RequestId: s.mutation().GetRequestId(), OwnerName: s.lock.owner, Session: s.lock.session, Labels: s.labels,
+		RequestId: requestID, OwnerName: cmp.Or(s.lock.owner, ownerName()), Session: s.lock.session, Labels: s.labels,
 	}
 	for _, target := range targets {
 		request.Targets = append(request.Targets, target.message())
@@ -64,9 +75,16 @@ func (l *Locks) Renew(ctx context.Context, lockID string, options ...RenewOption
 
 // Release releases a lock. It returns false when the lock had ended before.
 func (l *Locks) Release(ctx context.Context, lockID string) (bool, error) {
+	held := l.client.conn.locks.takeHeld(lockID)
+	if held != nil {
+		held.isReleased.Store(held.Err() == nil)
+	}
 	answer, err := l.stub.ReleaseLock(ctx, &safefilev1.ReleaseLockRequest{LockId: lockID})
 	if err == nil {
 		l.client.conn.locks.forget(lockID)
+		if held != nil && !answer.GetReleased() {
+			held.isReleased.Store(false)
+		}
 	}
 	return answer.GetReleased(), err
 }
@@ -102,7 +120,8 @@ func (l *Locks) Break(
 // Hold acquires a lock and renews it until it is released. ctx limits only the acquiring. Changes use
 // the lock through [HeldLock.Context] or [UnderLock].
 func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockOption) (*HeldLock, error) {
-	acquired, err := l.Acquire(ctx, targets, options...)
+	s := settingsOf(l.client, options)
+	acquired, err := l.acquire(ctx, targets, s)
 	if err != nil {
 		return nil, err
 	}
@@ -115,13 +134,18 @@ func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockO
 		l.leave(ctx, acquired.GetLockId())
 		return nil, err
 	}
-	return holdFrom(l, lock, ttl, asked), nil
+	held := newHeldLock(l, lock, ttl, asked)
+	held.session = s.lock.session
+	if at := slices.IndexFunc(targets, func(target LockTarget) bool { return !target.Shared }); at >= 0 {
+		held.firstPath = targets[at].Path
+	}
+	held.keepRenewed()
+	return held, nil
 }
 
-// With runs work while holding the lock, and releases the lock afterwards. Changes that are made with the context of
-// work use the lock; see [HeldLock.Context]. When the lock is lost, that context ends and With fails even if work
-// succeeds, since another holder may have made changes at the same time. If both fail, it returns both errors, that of
-// work first.
+// With runs work while holding the lock, and releases the lock afterwards. The lock fences all changes with the context
+// of work; see [HeldLock.Context]. When the lock is lost, that context ends and With fails even if work succeeds, since
+// another holder may have made changes at the same time. If both fail, it returns both errors, that of work first.
 func (l *Locks) With(
 	ctx context.Context, targets []LockTarget, work func(context.Context, *HeldLock) error, options ...LockOption,
 ) error {

@@ -193,12 +193,13 @@ type HoldOption struct {
 	inLock
 }
 
-// Owner is a name of the caller, shown to people who list locks.
+// Owner is a name of the caller, shown to people who list locks. Default: PROGRAM@HOST:PID.
 func Owner(name string) HoldOption {
 	return HoldOption{option: func(s *settings) { s.lock.owner = name }}
 }
 
 // Session is the same for all locks that a program holds together, so that the service finds deadlocks between them.
+// Default: that of the innermost lock in the context, or else the request id.
 func Session(name string) HoldOption {
 	return HoldOption{option: func(s *settings) { s.lock.session = name }}
 }

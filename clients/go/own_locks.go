@@ -1,11 +1,9 @@
 package safefile
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,18 +19,18 @@ import (
 type ownLocks struct {
 	mutex sync.Mutex
 	byID  map[string]ownLock
+	// Those that the client renews, until they are released or lost.
+	held map[string]*HeldLock
+}
+
+func newOwnLocks() *ownLocks {
+	return &ownLocks{byID: map[string]ownLock{}, held: map[string]*HeldLock{}}
 }
 
 type ownLock struct {
 	*safefilev1.Lock
 	ends time.Time
 }
-
-// heldKey is the key of the []*HeldLock of one client in a context, the innermost first.
-type heldKey struct{ of *ownLocks }
-
-// awaitedKey marks the context of a call that waits for the end of the job that it starts.
-type awaitedKey struct{}
 
 // note records a lock that was acquired or renewed, and forgets those that have expired.
 func (o *ownLocks) note(lock *safefilev1.Lock) {
@@ -51,38 +49,19 @@ func (o *ownLocks) forget(lockID string) {
 	delete(o.byID, lockID)
 }
 
-// carry returns a context whose changes use the lock.
-func (o *ownLocks) carry(ctx context.Context, held *HeldLock) context.Context {
-	outer, _ := ctx.Value(heldKey{o}).([]*HeldLock)
-	return context.WithValue(ctx, heldKey{o}, append([]*HeldLock{held}, outer...))
+func (o *ownLocks) addHeld(held *HeldLock) {
+	o.mutex.Lock()
+	defer o.mutex.Unlock()
+	o.held[held.ID()] = held
 }
 
-// underHeldLock returns the request with the id of the lock in ctx that it would otherwise wait for. steps are the parts
-// of the request that travel in other messages.
-func underHeldLock[M proto.Message](ctx context.Context, o *ownLocks, request M, steps ...proto.Message) M {
-	carried, _ := ctx.Value(heldKey{o}).([]*HeldLock)
-	if len(carried) == 0 {
-		return request
-	}
-	use := lockUseOf(request)
-	if !use.takesLock || use.lockID != "" || use.isJob && ctx.Value(awaitedKey{}) == nil {
-		return request
-	}
-	paths := pathsOf(request, steps)
-	// A lock that is lost still counts, so that the change fails instead of going on without it.
-	at := slices.IndexFunc(carried, func(held *HeldLock) bool {
-		return held.ending.Err() == nil && use.meets(held.lock, paths, false) != nil
-	})
-	if at < 0 {
-		return request
-	}
-	request = proto.CloneOf(request)
-	message := request.ProtoReflect()
-	if options := message.Descriptor().Fields().ByName("options"); options != nil {
-		message = message.Mutable(options).Message()
-	}
-	message.Set(message.Descriptor().Fields().ByName("lock_id"), protoreflect.ValueOfString(carried[at].ID()))
-	return request
+// takeHeld forgets a held lock and returns it. Nil when there is none.
+func (o *ownLocks) takeHeld(lockID string) *HeldLock {
+	o.mutex.Lock()
+	defer o.mutex.Unlock()
+	held := o.held[lockID]
+	delete(o.held, lockID)
+	return held
 }
 
 // explain adds to a LOCK_TIMEOUT that this client holds a lock on a path of the request.
@@ -95,8 +74,8 @@ func (o *ownLocks) explain(err error, request proto.Message, steps ...proto.Mess
 	o.mutex.Lock()
 	defer o.mutex.Unlock()
 	for id, own := range o.byID {
-		target := use.meets(own.Lock, paths, true)
-		if target == nil || id == use.lockID || own.ends.Before(time.Now()) {
+		target := overlap(own.Lock, paths, true)
+		if target == nil || !use.isOnVolumeOf(own.Lock) || id == use.lockID || own.ends.Before(time.Now()) {
 			continue
 		}
 		advice := "If this call belongs to its holder, make it with the context of Locks.With, or give UnderLock."
@@ -118,7 +97,7 @@ type lockUse struct {
 	takesLock bool
 	lockID    string
 	// A job outlasts its call and fails when its lock ends. So it takes a lock without being told only if the caller
-	// waits for its end, and the lock has all of its path.
+	// waits for its end.
 	isJob bool
 }
 
@@ -141,19 +120,24 @@ func lockUseOf(request proto.Message) (use lockUse) {
 	return use
 }
 
-// meets returns the target of the lock that covers one of the paths, or lies below one. Nil when there is none.
-func (u lockUse) meets(lock *safefilev1.Lock, paths []string, alsoShared bool) *safefilev1.LockTarget {
-	if u.volume != "" && u.volume != lock.GetVolume() {
-		return nil
-	}
+func (u lockUse) isOnVolumeOf(lock *safefilev1.Lock) bool {
+	return u.volume == "" || u.volume == lock.GetVolume()
+}
+
+func isShared(held *safefilev1.HeldTarget) bool {
+	return held.GetTarget().GetMode() == safefilev1.LockMode_LOCK_MODE_SHARED
+}
+
+// overlap returns the target of the lock that covers one of the paths, or lies below one. Nil when there is none.
+func overlap(lock *safefilev1.Lock, paths []string, alsoShared bool) *safefilev1.LockTarget {
 	for _, held := range lock.GetTargets() {
 		target := held.GetTarget()
-		if target.GetMode() == safefilev1.LockMode_LOCK_MODE_SHARED && !alsoShared {
+		if isShared(held) && !alsoShared {
 			continue
 		}
 		locked, isTree := target.GetPath(), target.GetScope() == safefilev1.LockScope_LOCK_SCOPE_SUBTREE
 		for _, path := range paths {
-			if path == locked || isTree && isBelow(path, locked) || !u.isJob && isBelow(locked, path) {
+			if path == locked || isTree && isBelow(path, locked) || isBelow(locked, path) {
 				return target
 			}
 		}

@@ -83,7 +83,9 @@ func TestOtherCallsDoNotGetTheLockAndAreToldWhoHasIt(t *testing.T) {
 			t.Errorf("a write under a broken lock: %v", err)
 		}
 		_, err := p.Write(ctx, p.at("ab"), nil)
-		return err
+		expectLockLost(t, err)
+		return nil
 	}))
-	must(p.Write(afterwards, p.at("a"), nil, now))
+	_, err := p.Write(afterwards, p.at("a"), nil, now)
+	expectLockLost(t, err)
 }

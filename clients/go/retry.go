@@ -45,6 +45,10 @@ var beforeRequestID = []codes.Code{
 	codes.Unavailable, codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted,
 }
 
+// A stream that fails again within this time has not recovered. Otherwise replicas that each send one message and then
+// fail would be tried in turn without any pause.
+const recoveredAfter = time.Second
+
 // retry counts the attempts of one call, and remembers whether one of them may have committed.
 type retry struct {
 	policy   RetryPolicy
@@ -59,6 +63,13 @@ type retry struct {
 	renewed bool
 	// Called before another token is asked for. May be nil.
 	onRefused func()
+	// May be nil.
+	failover *failover
+	// The client's moves when the last attempt began.
+	moves int
+	// How many replicas have failed this call in a row, and when the last one did.
+	tried     int
+	triedLast time.Time
 }
 
 func newRetry(policy RetryPolicy) *retry {
@@ -81,6 +92,7 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 	}
 	r.attempts++
 	if sleep(ctx, pause) {
+		r.noteMoves()
 		return nil
 	}
 	// No attempt is running, so only the earlier ones can leave the outcome open.
@@ -109,6 +121,9 @@ func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool)
 		pause = max(pause, *failure.RetryAfter)
 	}
 	now := r.now()
+	if r.reachesUntriedReplica(now) {
+		pause = 0
+	}
 	if r.failed.IsZero() {
 		r.failed = now
 	}
@@ -120,6 +135,26 @@ func (r *retry) pause(ctx context.Context, failure *Error) (time.Duration, bool)
 		return 0, false
 	}
 	return pause, true
+}
+
+func (r *retry) noteMoves() {
+	if r.failover != nil {
+		r.moves, _ = r.failover.counts()
+	}
+}
+
+// reachesUntriedReplica counts a failed attempt. Failed replicas come last, so the first repeats each reach a new one.
+func (r *retry) reachesUntriedReplica(now time.Time) bool {
+	if r.failover == nil {
+		return false
+	}
+	if r.attempts == 1 && now.Sub(r.triedLast) > recoveredAfter {
+		r.tried = 0
+	}
+	r.tried++
+	r.triedLast = now
+	moves, replicas := r.failover.counts()
+	return moves > r.moves && r.tried < replicas
 }
 
 // reset counts from the first attempt again, because the call made progress.
@@ -154,7 +189,7 @@ func (r *retry) backoff() time.Duration {
 // reached the service or was refused before its request id was looked up: only an answer to the same request id settles
 // the outcome.
 func (r *retry) note(failure *Error) *Error {
-	answered := failure.Reason != "" && !slices.Contains(beforeRequestID, failure.Code)
+	answered := failure.isAnswer() && !slices.Contains(beforeRequestID, failure.Code)
 	if failure.Outcome == Unknown {
 		r.unknown = failure
 	} else if r.unknown != nil && !answered {

@@ -12,7 +12,17 @@ import (
 // tokenSource sends the caller's token with each call.
 type tokenSource func(ctx context.Context) (string, error)
 
+type withoutTokenKey struct{}
+
+// withoutToken is for the health check of a quiet replica: a slow token source must not look like silence.
+func withoutToken(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutTokenKey{}, true)
+}
+
 func (s tokenSource) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
+	if ctx.Value(withoutTokenKey{}) != nil {
+		return nil, nil
+	}
 	token, err := s(ctx)
 	if err == nil {
 		err = checkToken(token)

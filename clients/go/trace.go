@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"go.opentelemetry.io/otel/propagation"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 )
 
@@ -12,25 +11,15 @@ import (
 // OpenTelemetry SDK, nothing is sent. Baggage may hold secrets, so it is never sent.
 var traceContext propagation.TraceContext
 
+// traced replaces a traceparent that the call has already, because a server ignores two of them.
 func traced(ctx context.Context) context.Context {
 	carrier := propagation.MapCarrier{}
-	traceContext.Inject(ctx, carrier)
-	for key, value := range carrier {
-		ctx = metadata.AppendToOutgoingContext(ctx, key, value)
+	if traceContext.Inject(ctx, carrier); len(carrier) == 0 {
+		return ctx
 	}
-	return ctx
-}
-
-func traceUnary(
-	ctx context.Context, method string, request, answer any,
-	conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
-) error {
-	return invoke(traced(ctx), method, request, answer, conn, options...)
-}
-
-func traceStream(
-	ctx context.Context, description *grpc.StreamDesc, conn *grpc.ClientConn, method string,
-	start grpc.Streamer, options ...grpc.CallOption,
-) (grpc.ClientStream, error) {
-	return start(traced(ctx), description, conn, method, options...)
+	given, _ := metadata.FromOutgoingContext(ctx)
+	for _, key := range traceContext.Fields() {
+		given.Delete(key)
+	}
+	return metadata.NewOutgoingContext(ctx, metadata.Join(given, metadata.New(carrier)))
 }

@@ -28,9 +28,9 @@ type treeAttempt struct {
 }
 
 func (a *treeAttempt) run(ctx context.Context) (*safefilev1.TreeResult, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	a.idle.cancel = cancel
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	a.idle.cancel = func() { cancel(silenceError(a.client.conn.idle)) }
 	result, err := a.exchange(ctx)
 	var ofSource *sourceError
 	switch {

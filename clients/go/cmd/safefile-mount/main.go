@@ -39,8 +39,8 @@ const (
 )
 
 const (
-	// A host that dies closes no connection, and the client needs 45 seconds to notice that. A call must outlast them to
-	// reach the next replica.
+	// A host that dies closes no connection. With one address, such as that of a balancer, only keepalive notices that,
+	// after 45 seconds. A call must outlast them to reach the next replica.
 	callTimeDefault = 90 * time.Second
 	// How long a call is repeated while no replica serves.
 	retryTimeDefault = 30 * time.Second

@@ -22,7 +22,7 @@ const (
 	readablePathsMax = 20
 )
 
-// service makes all calls of the mount. The client repeats them at the next replica when one is gone.
+// service makes all calls of the mount. The client repeats them at the next replica when one fails or is silent.
 type service struct {
 	client    *safefile.Client
 	volume    string

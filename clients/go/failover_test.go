@@ -1,0 +1,192 @@
+package safefile
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/safefile/safefile/clients/go/safefilev1"
+)
+
+// member is a server that answers each call with its name.
+type member struct {
+	*grpc.Server
+	refuses, isSilent atomic.Bool
+	authority         atomic.Value
+}
+
+func serveMember(t *testing.T, name string, listener net.Listener) *member {
+	m := &member{}
+	m.Server = grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+		m.authority.Store(metadata.ValueFromIncomingContext(stream.Context(), ":authority")[0])
+		if m.isSilent.Load() {
+			<-stream.Context().Done()
+		}
+		if m.refuses.Load() {
+			return failure(codes.Unavailable, "INDEX_UNAVAILABLE", nil)
+		}
+		return stream.SendMsg(&safefilev1.StatFileResponse{File: &safefilev1.FileInfo{Path: name}})
+	}))
+	go m.Serve(listener)
+	t.Cleanup(m.Stop)
+	return m
+}
+
+// cluster has members in memory, for tests with a fake clock.
+type cluster struct{ listeners sync.Map }
+
+func (c *cluster) start(t *testing.T, address string) *member {
+	listener := bufconn.Listen(1 << 16)
+	c.listeners.Store(address, listener)
+	return serveMember(t, address, listener)
+}
+
+func (c *cluster) client(t *testing.T, address string, options ...ClientOption) *Client {
+	dial := func(ctx context.Context, address string) (net.Conn, error) {
+		if listener, ok := c.listeners.Load(address); ok {
+			return listener.(*bufconn.Listener).DialContext(ctx)
+		}
+		return nil, errors.New("connect: no route to host")
+	}
+	client := must(New(address, append(options, WithDialOptions(grpc.WithContextDialer(dial)))...))
+	t.Cleanup(func() { client.Close() })
+	return client
+}
+
+func expectMember(t *testing.T, client *Client, name string) {
+	t.Helper()
+	if file, err := client.Stat(t.Context(), ""); file.GetPath() != name {
+		t.Errorf("%q answered (%v), not %s", file.GetPath(), err, name)
+	}
+}
+
+// lookups gives each answer once, and then fails.
+func lookups(answers ...[]string) ClientOption {
+	return func(s *clientSettings) {
+		s.lookupHost = func(context.Context, string) (found []string, err error) {
+			if len(answers) == 0 {
+				return nil, errors.New("DNS is away")
+			}
+			found, answers = answers[0], answers[1:]
+			return found, nil
+		}
+	}
+}
+
+func TestFailoverAmongTheAddressesOfOneName(t *testing.T) {
+	for _, prefix := range []string{"", "dns:///"} {
+		listener := must(net.Listen("tcp", "127.0.0.2:0"))
+		_, port, _ := net.SplitHostPort(listener.Addr().String())
+		members := map[string]*member{
+			"a": serveMember(t, "a", listener),
+			"b": serveMember(t, "b", must(net.Listen("tcp", "127.0.0.3:"+port))),
+		}
+		attempts := 0
+		count := grpc.WithChainUnaryInterceptor(func(
+			ctx context.Context, method string, request, answer any,
+			conn *grpc.ClientConn, invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+		) error {
+			attempts++
+			return invoke(ctx, method, request, answer, conn, options...)
+		})
+		name := "localhost:" + port
+		client := must(New(prefix+name, lookups([]string{"127.0.0.2", "127.0.0.3"}), WithDialOptions(count)))
+		defer client.Close()
+		members[must(client.Stat(t.Context(), "")).GetPath()].refuses.Store(true)
+		next := members[must(client.Stat(t.Context(), "")).GetPath()]
+		if next.authority.Load() != name || attempts < 3 {
+			t.Errorf("the authority is %v, and the interceptor saw %d attempts", next.authority.Load(), attempts)
+		}
+	}
+}
+
+func TestFailoverFindsANewAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.start(t, "127.0.0.2:1").refuses.Store(true)
+		c.start(t, "127.0.0.3:1")
+		grown := lookups([]string{"127.0.0.2"}, []string{"127.0.0.2", "127.0.0.3"})
+		client := c.client(t, "dns:///replicas:1", grown)
+		expectMember(t, client, "127.0.0.3:1")
+		// The channel becomes idle, and its next resolver gets no answer.
+		time.Sleep(2 * time.Hour)
+		expectMember(t, client, "127.0.0.3:1")
+	})
+}
+
+func TestCallsThatFailTogetherCauseOneFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		c.start(t, "[::1]:1").refuses.Store(true)
+		c.start(t, "127.0.0.3:1")
+		c.start(t, "127.0.0.4:1")
+		// By itself, pick_first would go from the dead IPv4 address back to the IPv6 one.
+		client := c.client(t, "[::1]:1,127.0.0.2:1,127.0.0.3:1,127.0.0.4:1")
+		var calls sync.WaitGroup
+		for range 20 {
+			calls.Go(func() { expectMember(t, client, "127.0.0.3:1") })
+		}
+		calls.Wait()
+	})
+}
+
+func TestRollingRestartsCauseNoPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c cluster
+		addresses := []string{"a:1", "b:1", "c:1"}
+		members := map[string]*member{}
+		for _, address := range addresses {
+			members[address] = c.start(t, address)
+		}
+		client := c.client(t, strings.Join(addresses, ","))
+		for _, address := range slices.Repeat(addresses, 3) {
+			members[address].refuses.Store(true)
+			go members[address].GracefulStop()
+			began := time.Now()
+			if _, err := client.Stat(t.Context(), ""); err != nil || time.Since(began) > 0 {
+				t.Errorf("without %s, a call took %s (%v)", address, time.Since(began), err)
+			}
+			time.Sleep(time.Minute)
+			members[address] = c.start(t, address)
+		}
+	})
+}
+
+func TestSilence(t *testing.T) {
+	for name, each := range map[string]struct {
+		address string
+		fault   func(*cluster, *member)
+		takes   time.Duration
+	}{
+		"frozen":      {"a:1,b:1", func(*cluster, *member) {}, silentAfter},
+		"unreachable": {"a:1,b:1", func(c *cluster, _ *member) { c.listeners.Delete("a:1") }, silentAfter},
+		"draining":    {"a:1,b:1", func(_ *cluster, a *member) { go a.GracefulStop() }, deadlineDefault},
+		"slow call":   {"a:1,b:1", func(_ *cluster, a *member) { a.isSilent.Store(false) }, deadlineDefault},
+		"one replica": {"a:1", func(*cluster, *member) {}, deadlineDefault},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var c cluster
+			a := c.start(t, "a:1")
+			a.isSilent.Store(true)
+			c.start(t, "b:1")
+			time.AfterFunc(time.Second, func() { each.fault(&c, a) })
+			began := time.Now()
+			_, err := c.client(t, each.address).Stat(t.Context(), "")
+			if time.Since(began) != each.takes || each.takes == silentAfter && err != nil {
+				t.Errorf("%s: the call took %s (%v)", name, time.Since(began), err)
+			}
+		})
+	}
+}

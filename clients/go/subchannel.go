@@ -1,0 +1,72 @@
+package safefile
+
+import (
+	"context"
+	"net"
+	"regexp"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/balancer"
+	"google.golang.org/grpc/connectivity"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/resolver"
+)
+
+// A host without power gives these errors, once its neighbours have noticed. gRPC keeps only their text.
+var unreachable = regexp.MustCompile(`no route to host|host is down|unreachable`)
+
+// subchannel is the connection to one replica.
+type subchannel struct {
+	balancer.SubConn
+	channel      balancer.ClientConn
+	address      resolver.Address
+	hasOwnDialer bool
+	// The IP address behind address. Nil before the first call.
+	peer atomic.Pointer[net.TCPAddr]
+}
+
+// Shutdown does not wait: gRPC tries for 5 s to send GOAWAY to a silent replica, which would delay the failover.
+func (s *subchannel) Shutdown() { go s.SubConn.Shutdown() }
+
+// answers reports whether a health check gets any answer, even an error or a refused connection, before ctx ends. The
+// check has its own connection, so that it does not queue behind an upload. The caller's interceptors do not see it.
+func (s *subchannel) answers(ctx context.Context) bool {
+	address := s.address
+	if peer := s.peer.Load(); peer != nil && !s.hasOwnDialer {
+		// A silent DNS server must not look like a silent replica.
+		address.Addr = peer.String()
+	}
+	connected := make(chan error, 1)
+	listener := func(state balancer.SubConnState) {
+		// gRPC calls listeners one at a time.
+		if state.ConnectivityState != connectivity.Connecting && len(connected) == 0 {
+			connected <- state.ConnectionError
+		}
+	}
+	own, err := s.channel.NewSubConn([]resolver.Address{address}, balancer.NewSubConnOptions{StateListener: listener})
+	if err != nil {
+		return false
+	}
+	defer own.Shutdown()
+	own.Connect()
+	select {
+	case <-ctx.Done():
+		return false
+	case err := <-connected:
+		if err != nil {
+			return !unreachable.MatchString(err.Error())
+		}
+	}
+	stub, release := own.GetOrBuildProducer(healthProducer{})
+	defer release()
+	_, _ = stub.(healthv1.HealthClient).Check(withoutToken(ctx), &healthv1.HealthCheckRequest{})
+	return ctx.Err() == nil
+}
+
+// healthProducer makes a health stub on one SubConn.
+type healthProducer struct{}
+
+func (healthProducer) Build(conn any) (balancer.Producer, func()) {
+	return healthv1.NewHealthClient(conn.(grpc.ClientConnInterface)), func() {}
+}
