@@ -7,7 +7,7 @@
 #   dev.sh mount          builds bin/safefile-mount for tests; cmd/safefile-mount/build.sh builds it for use
 #   dev.sh format         fails if gofmt would change a file, also of the mount or the benchmark's generator
 #   dev.sh check          that, and go vet
-#   dev.sh test           the tests of client and mount; some need SAFEFILE_TEST_ADDRESS and SAFEFILE_TEST_VOLUME of a replica
+#   dev.sh test           all tests; some need SAFEFILE_TEST_ADDRESS and SAFEFILE_TEST_VOLUME of a replica
 #   dev.sh driver         runs the driver of the conformance suite
 #   dev.sh example        runs the sample program
 set -euo pipefail
@@ -69,7 +69,8 @@ build() {
   cd "$here"
   mkdir -p bin
   # Builds both programs and with them all packages. `./...` would link every time and throw the result away.
-  go build -p 2 -o bin/ ./internal/conformance ./example >&2
+  go build -p 2 -o bin/ ./example >&2
+  go build -C internal/conformance -p 2 -o "$here/bin/" . >&2
 }
 
 format() {
@@ -88,6 +89,7 @@ check() {
   # These use the client, so their go.mod must follow this one.
   go vet -C "$repository/bench/generator" -p 2 .
   go vet -C cmd/safefile-mount -p 2 .
+  go vet -C internal/conformance -p 2 .
 }
 
 case "${1:-}" in
@@ -97,7 +99,9 @@ case "${1:-}" in
   mount) go build -C "$here/cmd/safefile-mount" -p 2 -o "$here/bin/" . ;;
   format) format ;;
   check) check ;;
-  test) go test -C "$here" -p 2 -vet=off ./... && go test -C "$here/cmd/safefile-mount" -p 2 -vet=off . ;;
+  test)
+    for module in . cmd/safefile-mount internal/conformance; do go test -C "$here/$module" -p 2 -vet=off ./...; done
+    ;;
   driver)
     [[ -x $here/bin/conformance ]] || build
     exec "$here/bin/conformance"

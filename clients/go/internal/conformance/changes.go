@@ -171,7 +171,7 @@ func write(c *call) (any, error) {
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
 	with.modifiedTime(args.UpdateTime)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.Write(ctx, args.Path, data, with.list...))
 }
@@ -193,7 +193,7 @@ func appendBytes(c *call) (any, error) {
 	var with options[safefile.WriteOption]
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Append(ctx, args.Path, data, with.list...)
 	if err != nil {
@@ -217,7 +217,7 @@ func patch(c *call) (any, error) {
 	}
 	var with options[safefile.PatchOption]
 	with.change(args.changeArgs)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.Patch(ctx, args.Path, edits, with.list...))
 }
@@ -236,7 +236,7 @@ func setAttributes(c *call) (any, error) {
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
 	with.attributes(args.attributeArgs)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.SetAttributes(ctx, args.Path, with.list...))
 }
@@ -253,7 +253,7 @@ func move(c *call) (any, error) {
 	var with options[safefile.MoveOption]
 	with.change(args.changeArgs)
 	with.target(args.targetArgs)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Move(ctx, args.Path, args.Target, with.list...)
 	if err != nil {
@@ -276,7 +276,7 @@ func copyFile(c *call) (any, error) {
 	with.change(args.changeArgs)
 	with.target(args.targetArgs)
 	with.add(safefile.FromRevision(int64(args.Revision)))
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.Copy(ctx, args.Path, args.Target, with.list...))
 }
@@ -297,7 +297,7 @@ func makeDirectory(c *call) (any, error) {
 	if args.AllowExisting {
 		with.add(safefile.AllowExisting())
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.MakeDirectory(ctx, args.Path, with.list...))
 }
@@ -316,7 +316,7 @@ func remove(c *call) (any, error) {
 	if args.Recursive {
 		with.add(safefile.Recursive())
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.Remove(ctx, args.Path, with.list...))
 }
@@ -332,7 +332,7 @@ func rollback(c *call) (any, error) {
 	}
 	var with options[safefile.ChangeOption]
 	with.change(args.changeArgs)
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	return result(c.client.Rollback(ctx, args.Path, int64(args.Revision), with.list...))
 }

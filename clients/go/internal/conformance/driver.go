@@ -21,10 +21,14 @@ type driver struct {
 	clients map[string]*safefile.Client
 	watches map[string]*watch
 	holds   map[string]*safefile.HeldLock
+	// The options of all clients.
+	options []safefile.ClientOption
 }
 
 // call is one running command.
 type call struct {
+	// Carries the locks of the enclosing within commands.
+	ctx    context.Context
 	driver *driver
 	client *safefile.Client
 	// The name of the client. It is a prefix of handles, so that two clients may use the same handle.
@@ -45,11 +49,11 @@ var verbs = map[string]func(*call) (any, error){
 	"hold": hold, "held": isHeld, "unhold": unhold,
 }
 
-func (d *driver) run(command command) (any, error) {
+func (d *driver) run(ctx context.Context, command command) (any, error) {
 	if len(command.Args) == 0 {
 		command.Args = json.RawMessage("{}")
 	}
-	c := &call{driver: d, name: command.Client, args: command.Args}
+	c := &call{ctx: ctx, driver: d, name: command.Client, args: command.Args}
 	switch command.Verb {
 	case "golden":
 		return golden(c)
@@ -106,8 +110,8 @@ type callArgs struct {
 }
 
 // context returns the context of a call with a deadline.
-func (a callArgs) context() (context.Context, context.CancelFunc) {
-	ctx, cancel := a.streamContext()
+func (a callArgs) context(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := a.streamContext(parent)
 	if a.DeadlineMs == nil {
 		return ctx, cancel
 	}
@@ -116,8 +120,8 @@ func (a callArgs) context() (context.Context, context.CancelFunc) {
 }
 
 // streamContext returns the context of a stream of content or a watch, which have no deadline.
-func (a callArgs) streamContext() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.Background())
+func (a callArgs) streamContext(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
 	if a.Traceparent != "" {
 		carrier := propagation.MapCarrier{"traceparent": a.Traceparent}
 		ctx = propagation.TraceContext{}.Extract(ctx, carrier)
@@ -179,7 +183,7 @@ func open(c *call) (any, error) {
 			return string(token), err
 		}))
 	}
-	client, err := safefile.New(strings.Join(args.Addresses, ","), options...)
+	client, err := safefile.New(strings.Join(args.Addresses, ","), append(options, c.driver.options...)...)
 	if err != nil {
 		return nil, err
 	}

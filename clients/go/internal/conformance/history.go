@@ -14,14 +14,16 @@ import (
 )
 
 // withRequest makes a verb whose arguments are a request in protobuf's JSON.
-func withRequest[R proto.Message](verb func(*safefile.Client, R) (any, error)) func(*call) (any, error) {
+func withRequest[R proto.Message](
+	verb func(context.Context, *safefile.Client, R) (any, error),
+) func(*call) (any, error) {
 	return func(c *call) (any, error) {
 		var none R
 		request := none.ProtoReflect().New().Interface().(R)
 		if err := protojson.Unmarshal(c.args, request); err != nil {
 			return nil, err
 		}
-		return verb(c.client, request)
+		return verb(c.ctx, c.client, request)
 	}
 }
 
@@ -32,66 +34,83 @@ func policiesValue(found []*v1.RetentionPolicy, err error) (any, error) {
 }
 
 func init() {
-	ctx := context.Background()
 	maps.Copy(verbs, map[string]func(*call) (any, error){
-		"getRevision": withRequest(func(c *safefile.Client, r *v1.GetRevisionRequest) (any, error) {
+		"getRevision": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.GetRevisionRequest,
+		) (any, error) {
 			return messageValue(c.GetRevision(ctx, r.Path, r.Revision))
 		}),
-		"diff": withRequest(func(c *safefile.Client, r *v1.DiffRevisionsRequest) (any, error) {
+		"diff": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.DiffRevisionsRequest) (any, error) {
 			return messageValue(c.Diff(ctx, r))
 		}),
-		"undelete": withRequest(func(c *safefile.Client, r *v1.UndeleteFileRequest) (any, error) {
+		"undelete": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.UndeleteFileRequest) (any, error) {
 			return messageValue(c.Undelete(ctx, r.Path, r.Revision))
 		}),
-		"pin": withRequest(func(c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
+		"pin": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
 			return messageValue(c.Pin(ctx, r.Path, r.Revision))
 		}),
-		"unpin": withRequest(func(c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
+		"unpin": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
 			return messageValue(c.Unpin(ctx, r.Path, r.Revision))
 		}),
-		"getRetention": withRequest(func(c *safefile.Client, _ *v1.GetRetentionRequest) (any, error) {
+		"getRetention": withRequest(func(
+			ctx context.Context, c *safefile.Client, _ *v1.GetRetentionRequest,
+		) (any, error) {
 			return policiesValue(c.GetRetention(ctx))
 		}),
-		"setRetention": withRequest(func(c *safefile.Client, r *v1.SetRetentionRequest) (any, error) {
+		"setRetention": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.SetRetentionRequest,
+		) (any, error) {
 			return policiesValue(c.SetRetention(ctx, r))
 		}),
-		"applyRetention": withRequest(func(c *safefile.Client, r *v1.ApplyRetentionRequest) (any, error) {
+		"applyRetention": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.ApplyRetentionRequest,
+		) (any, error) {
 			return messageValue(c.ApplyRetention(ctx, r))
 		}),
-		"purge": withRequest(func(c *safefile.Client, r *v1.PurgeRevisionsRequest) (any, error) {
+		"purge": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.PurgeRevisionsRequest) (any, error) {
 			return messageValue(c.Purge(ctx, r))
 		}),
-		"verifyStore": withRequest(func(c *safefile.Client, r *v1.VerifyStoreRequest) (any, error) {
+		"verifyStore": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.VerifyStoreRequest,
+		) (any, error) {
 			found, err := all(c.VerifyStore(ctx, r))
 			return object{"events": found}, err
 		}),
-		"getMirror": withRequest(func(c *safefile.Client, _ *v1.GetMirrorRequest) (any, error) {
+		"getMirror": withRequest(func(ctx context.Context, c *safefile.Client, _ *v1.GetMirrorRequest) (any, error) {
 			return messageValue(c.GetMirror(ctx))
 		}),
-		"waitForMirror": withRequest(func(c *safefile.Client, _ *v1.WaitForMirrorRequest) (any, error) {
+		"waitForMirror": withRequest(func(
+			ctx context.Context, c *safefile.Client, _ *v1.WaitForMirrorRequest,
+		) (any, error) {
 			return messageValue(c.WaitForMirror(ctx))
 		}),
-		"pruneMirror": withRequest(func(c *safefile.Client, _ *v1.PruneMirrorRequest) (any, error) {
+		"pruneMirror": withRequest(func(
+			ctx context.Context, c *safefile.Client, _ *v1.PruneMirrorRequest,
+		) (any, error) {
 			return messageValue(c.PruneMirror(ctx))
 		}),
-		"verifyMirror": withRequest(func(c *safefile.Client, r *v1.VerifyMirrorRequest) (any, error) {
+		"verifyMirror": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.VerifyMirrorRequest,
+		) (any, error) {
 			found, err := all(c.VerifyMirror(ctx, r))
 			return object{"events": found}, err
 		}),
-		"undo": withRequest(func(c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
+		"undo": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
 			return messageValue(c.Undo(ctx, r.Path, r.GetUndo()))
 		}),
-		"startPlan": withRequest(func(c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
+		"startPlan": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
 			return messageValue(c.StartPlan(ctx, r.GetPlanId()))
 		}),
-		"getRestore": withRequest(func(c *safefile.Client, r *v1.GetRestoreRequest) (any, error) {
+		"getRestore": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.GetRestoreRequest) (any, error) {
 			return messageValue(c.GetRestore(ctx, r.RestoreId))
 		}),
-		"restores": withRequest(func(c *safefile.Client, r *v1.ListRestoresRequest) (any, error) {
+		"restores": withRequest(func(ctx context.Context, c *safefile.Client, r *v1.ListRestoresRequest) (any, error) {
 			found, err := all(c.Restores(ctx, r))
 			return object{"restores": found}, err
 		}),
-		"cancelRestore": withRequest(func(c *safefile.Client, r *v1.CancelRestoreRequest) (any, error) {
+		"cancelRestore": withRequest(func(
+			ctx context.Context, c *safefile.Client, r *v1.CancelRestoreRequest,
+		) (any, error) {
 			return messageValue(c.CancelRestore(ctx, r.RestoreId))
 		}),
 		"importTree": importTree,
@@ -112,7 +131,7 @@ func importTree(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
 	var archive io.Reader
 	if args.Export == nil {

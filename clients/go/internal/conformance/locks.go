@@ -55,7 +55,7 @@ func acquire(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Locks.Acquire(ctx, args.targets(), args.options()...)
 	if err != nil {
@@ -77,7 +77,7 @@ func renew(c *call) (any, error) {
 	if args.TTLMs != nil {
 		with.add(safefile.TTL(args.TTLMs.duration()))
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Locks.Renew(ctx, args.LockID, with.list...)
 	if err != nil {
@@ -94,7 +94,7 @@ func release(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	released, err := c.client.Locks.Release(ctx, args.LockID)
 	if err != nil {
@@ -117,7 +117,7 @@ func listLocks(c *call) (any, error) {
 	if args.ClientLocksOnly {
 		with.add(safefile.ClientLocksOnly())
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := all(c.client.Locks.List(ctx, with.list...))
 	if err != nil {
@@ -135,7 +135,7 @@ func breakLock(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	if _, err := c.client.Locks.Break(ctx, args.LockID, args.Reason); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func hold(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Locks.Hold(ctx, args.targets(), args.options()...)
 	if err != nil {
@@ -184,7 +184,7 @@ func unhold(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	released, err := found.Release(ctx)
 	if err != nil {

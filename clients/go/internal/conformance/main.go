@@ -4,6 +4,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -43,7 +44,11 @@ func main() {
 		watches: map[string]*watch{},
 		holds:   map[string]*safefile.HeldLock{},
 	}
-	if err := driver.serve(os.Stdin, os.Stdout); err != nil {
+	flush, err := driver.instrument(os.Getenv("SAFEFILE_DRIVER_OTLP"))
+	if err == nil {
+		err = errors.Join(driver.serve(os.Stdin, os.Stdout), flush())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
@@ -99,7 +104,7 @@ func (d *driver) answer(line []byte) (found answer) {
 			found = answer{ID: command.ID, Error: object{"other": fmt.Sprint(failure)}}
 		}
 	}()
-	value, err := d.run(command)
+	value, err := d.run(context.Background(), command)
 	if err != nil {
 		found.Error = errorValue(err)
 		return found

@@ -49,9 +49,8 @@ func listing[O any](recursive bool, pageSize int32, more ...O) []O {
 // The verbs for links, captures, snapshots and the past.
 func init() {
 	type client = safefile.Client
-	ctx := context.Background()
 	maps.Copy(verbs, map[string]func(*call) (any, error){
-		"link": withRequest(func(c *client, r *v1.MakeLinkRequest) (any, error) {
+		"link": withRequest(func(ctx context.Context, c *client, r *v1.MakeLinkRequest) (any, error) {
 			var with []safefile.LinkOption
 			if r.Overwrite {
 				with = append(with, safefile.ReplaceFile())
@@ -61,92 +60,94 @@ func init() {
 			}
 			return messageValue(c.Link(ctx, r.Path, string(r.Target), with...))
 		}),
-		"follow": withRequest(func(c *client, r *v1.ListRevisionsRequest) (any, error) {
+		"follow": withRequest(func(ctx context.Context, c *client, r *v1.ListRevisionsRequest) (any, error) {
 			return listedValue("revisions", c.Revisions(ctx, r.Path, safefile.FollowMoves()))
 		}),
-		"followNoting": withRequest(func(c *client, r *v1.ListRevisionsRequest) (any, error) {
+		"followNoting": withRequest(func(ctx context.Context, c *client, r *v1.ListRevisionsRequest) (any, error) {
 			var n noted
 			told := safefile.OnNotFollowed(func() { n.add("not followed") })
 			return n.beside(listedValue("revisions", c.Revisions(ctx, r.Path, safefile.FollowMoves(), told)))
 		}),
-		"startCapture": withRequest(func(c *client, r *v1.StartCaptureRequest) (any, error) {
+		"startCapture": withRequest(func(ctx context.Context, c *client, r *v1.StartCaptureRequest) (any, error) {
 			return messageValue(c.Captures.Start(ctx, r))
 		}),
-		"runCapture": withRequest(func(c *client, r *v1.StartCaptureRequest) (any, error) {
+		"runCapture": withRequest(func(ctx context.Context, c *client, r *v1.StartCaptureRequest) (any, error) {
 			return messageValue(c.Captures.Run(ctx, r, nil))
 		}),
-		"getCapture": withRequest(func(c *client, r *v1.GetCaptureRequest) (any, error) {
+		"getCapture": withRequest(func(ctx context.Context, c *client, r *v1.GetCaptureRequest) (any, error) {
 			return messageValue(c.Captures.Get(ctx, r.CaptureId))
 		}),
-		"cancelCapture": withRequest(func(c *client, r *v1.CancelCaptureRequest) (any, error) {
+		"cancelCapture": withRequest(func(ctx context.Context, c *client, r *v1.CancelCaptureRequest) (any, error) {
 			return messageValue(c.Captures.Cancel(ctx, r.CaptureId))
 		}),
-		"watchCapture": withRequest(func(c *client, r *v1.WatchCaptureRequest) (any, error) {
+		"watchCapture": withRequest(func(ctx context.Context, c *client, r *v1.WatchCaptureRequest) (any, error) {
 			return listedValue("captures", c.Captures.Watch(ctx, r.CaptureId))
 		}),
-		"captures": withRequest(func(c *client, r *v1.ListCapturesRequest) (any, error) {
+		"captures": withRequest(func(ctx context.Context, c *client, r *v1.ListCapturesRequest) (any, error) {
 			return listedValue("captures", c.Captures.List(ctx, r))
 		}),
-		"startTreeJob": withRequest(func(c *client, r *v1.StartTreeJobRequest) (any, error) {
+		"startTreeJob": withRequest(func(ctx context.Context, c *client, r *v1.StartTreeJobRequest) (any, error) {
 			return messageValue(c.TreeJobs.Start(ctx, r))
 		}),
-		"runTreeJob": withRequest(func(c *client, r *v1.StartTreeJobRequest) (any, error) {
+		"runTreeJob": withRequest(func(ctx context.Context, c *client, r *v1.StartTreeJobRequest) (any, error) {
 			return messageValue(c.TreeJobs.Run(ctx, r, nil))
 		}),
-		"getTreeJob": withRequest(func(c *client, r *v1.GetTreeJobRequest) (any, error) {
+		"getTreeJob": withRequest(func(ctx context.Context, c *client, r *v1.GetTreeJobRequest) (any, error) {
 			return messageValue(c.TreeJobs.Get(ctx, r.JobId))
 		}),
-		"cancelTreeJob": withRequest(func(c *client, r *v1.CancelTreeJobRequest) (any, error) {
+		"cancelTreeJob": withRequest(func(ctx context.Context, c *client, r *v1.CancelTreeJobRequest) (any, error) {
 			return messageValue(c.TreeJobs.Cancel(ctx, r.JobId))
 		}),
-		"watchTreeJob": withRequest(func(c *client, r *v1.WatchTreeJobRequest) (any, error) {
+		"watchTreeJob": withRequest(func(ctx context.Context, c *client, r *v1.WatchTreeJobRequest) (any, error) {
 			return listedValue("jobs", c.TreeJobs.Watch(ctx, r.JobId))
 		}),
-		"treeJobs": withRequest(func(c *client, r *v1.ListTreeJobsRequest) (any, error) {
+		"treeJobs": withRequest(func(ctx context.Context, c *client, r *v1.ListTreeJobsRequest) (any, error) {
 			return listedValue("jobs", c.TreeJobs.List(ctx, r))
 		}),
-		"status": withRequest(func(c *client, r *v1.GetStatusRequest) (any, error) {
+		"status": withRequest(func(ctx context.Context, c *client, r *v1.GetStatusRequest) (any, error) {
 			return listedValue("events", c.Captures.Status(ctx, r))
 		}),
-		"schedule": withRequest(func(c *client, r *v1.SetCaptureScheduleRequest) (any, error) {
+		"schedule": withRequest(func(ctx context.Context, c *client, r *v1.SetCaptureScheduleRequest) (any, error) {
 			return messageValue(c.Captures.Schedule(ctx, r))
 		}),
-		"unschedule": withRequest(func(c *client, r *v1.DeleteCaptureScheduleRequest) (any, error) {
+		"unschedule": withRequest(func(
+			ctx context.Context, c *client, r *v1.DeleteCaptureScheduleRequest,
+		) (any, error) {
 			deleted, err := c.Captures.Unschedule(ctx, r.Path)
 			return object{"deleted": deleted}, err
 		}),
-		"schedules": withRequest(func(c *client, _ *v1.ListCaptureSchedulesRequest) (any, error) {
+		"schedules": withRequest(func(ctx context.Context, c *client, _ *v1.ListCaptureSchedulesRequest) (any, error) {
 			found, err := c.Captures.Schedules(ctx)
 			return object{"schedules": canonicals(found)}, err
 		}),
-		"createSnapshot": withRequest(func(c *client, r *v1.CreateSnapshotRequest) (any, error) {
+		"createSnapshot": withRequest(func(ctx context.Context, c *client, r *v1.CreateSnapshotRequest) (any, error) {
 			return messageValue(c.Snapshots.Create(ctx, r, nil))
 		}),
-		"getSnapshot": withRequest(func(c *client, r *v1.GetSnapshotRequest) (any, error) {
+		"getSnapshot": withRequest(func(ctx context.Context, c *client, r *v1.GetSnapshotRequest) (any, error) {
 			return messageValue(c.Snapshots.Get(ctx, r.Name))
 		}),
-		"deleteSnapshot": withRequest(func(c *client, r *v1.GetSnapshotRequest) (any, error) {
+		"deleteSnapshot": withRequest(func(ctx context.Context, c *client, r *v1.GetSnapshotRequest) (any, error) {
 			return messageValue(c.Snapshots.Delete(ctx, r.Name))
 		}),
-		"snapshots": withRequest(func(c *client, r *v1.ListSnapshotsRequest) (any, error) {
+		"snapshots": withRequest(func(ctx context.Context, c *client, r *v1.ListSnapshotsRequest) (any, error) {
 			found, err := c.Snapshots.List(ctx, r.Path)
 			return object{"snapshots": canonicals(found)}, err
 		}),
-		"statPast": withRequest(func(c *client, r *v1.StatPastRequest) (any, error) {
+		"statPast": withRequest(func(ctx context.Context, c *client, r *v1.StatPastRequest) (any, error) {
 			found, err := c.History.Stat(ctx, r.Path, pointOf(r.Point))
 			return object{"file": canonical(found.GetFile())}, err
 		}),
-		"listPast": withRequest(func(c *client, r *v1.ListPastRequest) (any, error) {
+		"listPast": withRequest(func(ctx context.Context, c *client, r *v1.ListPastRequest) (any, error) {
 			with := listing[safefile.PastListOption](r.Recursive, r.PageSize)
 			return listedValue("files", c.History.List(ctx, r.Path, pointOf(r.Point), with...))
 		}),
-		"listPastNoting": withRequest(func(c *client, r *v1.ListPastRequest) (any, error) {
+		"listPastNoting": withRequest(func(ctx context.Context, c *client, r *v1.ListPastRequest) (any, error) {
 			var n noted
 			note := func(note *v1.PathNote) { n.add(note.Path) }
 			with := listing[safefile.PastListOption](r.Recursive, r.PageSize, safefile.OnUnknown(note), safefile.OnNote(note))
 			return n.beside(listedValue("files", c.History.List(ctx, r.Path, pointOf(r.Point), with...)))
 		}),
-		"downloadPast": withRequest(func(c *client, r *v1.ReadPastRequest) (any, error) {
+		"downloadPast": withRequest(func(ctx context.Context, c *client, r *v1.ReadPastRequest) (any, error) {
 			found, err := c.History.Download(ctx, r.Path, pointOf(r.Point), safefile.Offset(r.Offset), safefile.Limit(r.Limit))
 			if err != nil {
 				return nil, err
@@ -156,21 +157,21 @@ func init() {
 			_, err = io.Copy(sum, found)
 			return object{"content": sum.value()}, err
 		}),
-		"deleted": withRequest(func(c *client, r *v1.ListDeletedRequest) (any, error) {
+		"deleted": withRequest(func(ctx context.Context, c *client, r *v1.ListDeletedRequest) (any, error) {
 			with := listing[safefile.DeletedOption](r.Recursive, r.PageSize)
 			return listedValue("entries", c.History.Deleted(ctx, r.Path, with...))
 		}),
-		"operations": withRequest(func(c *client, r *v1.ListOperationsRequest) (any, error) {
+		"operations": withRequest(func(ctx context.Context, c *client, r *v1.ListOperationsRequest) (any, error) {
 			return listedValue("operations", c.History.Operations(ctx, r.Path, safefile.PageSize(r.PageSize)))
 		}),
-		"operationsNoting": withRequest(func(c *client, r *v1.ListOperationsRequest) (any, error) {
+		"operationsNoting": withRequest(func(ctx context.Context, c *client, r *v1.ListOperationsRequest) (any, error) {
 			var n noted
 			return n.beside(listedValue("operations", c.History.Operations(ctx, r.Path, safefile.OnWarning(n.add))))
 		}),
-		"diffTree": withRequest(func(c *client, r *v1.DiffTreeRequest) (any, error) {
+		"diffTree": withRequest(func(ctx context.Context, c *client, r *v1.DiffTreeRequest) (any, error) {
 			return listedValue("events", c.History.Diff(ctx, r))
 		}),
-		"usage": withRequest(func(c *client, r *v1.GetUsageRequest) (any, error) {
+		"usage": withRequest(func(ctx context.Context, c *client, r *v1.GetUsageRequest) (any, error) {
 			return messageValue(c.History.Usage(ctx, r))
 		}),
 	})

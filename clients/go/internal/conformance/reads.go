@@ -20,7 +20,7 @@ func stat(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Stat(ctx, args.Path)
 	if err != nil {
@@ -48,7 +48,7 @@ func list(c *call) (any, error) {
 	}
 	leftOut := []json.RawMessage{}
 	with.add(safefile.OnLeftOut(func(entry *safefilev1.LeftOutEntry) { leftOut = append(leftOut, canonical(entry)) }))
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := all(c.client.List(ctx, args.Path, with.list...))
 	if err != nil {
@@ -74,7 +74,7 @@ func revisions(c *call) (any, error) {
 	if args.PageSize != nil {
 		with.add(safefile.PageSize(*args.PageSize))
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := all(c.client.Revisions(ctx, args.Path, with.list...))
 	if err != nil {
@@ -113,7 +113,7 @@ func read(c *call) (any, error) {
 	if args.BytesMax != nil {
 		with.add(safefile.MaxBytes(int64(*args.BytesMax)))
 	}
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	data, file, err := c.client.Read(ctx, args.Path, with.list...)
 	if err != nil {
@@ -134,7 +134,7 @@ func readRevision(c *call) (any, error) {
 	}
 	var with options[safefile.ReadOption]
 	with.part(args.rangeArgs)
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	data, revision, err := c.client.ReadRevision(ctx, args.Path, int64(args.Revision), with.list...)
 	if err != nil {
@@ -156,7 +156,7 @@ func download(c *call) (value any, err error) {
 	}
 	var with options[safefile.DownloadOption]
 	with.part(args.rangeArgs)
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	found, err := c.client.Download(ctx, args.Path, with.list...)
 	if err != nil {

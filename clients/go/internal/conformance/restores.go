@@ -67,7 +67,7 @@ func startRestore(c *call) (any, error) {
 	case args.AsOfOperation != nil:
 		point = safefile.AsOfOperation(*args.AsOfOperation)
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.StartRestore(ctx, args.Path, point, with.list...)
 	if err != nil {
@@ -85,7 +85,7 @@ func watchRestore(c *call) (any, error) {
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := all(c.client.WatchRestore(ctx, args.RestoreID, safefile.ResumeAfter(args.Cursor)))
 	if err != nil {

@@ -40,7 +40,7 @@ func transaction(c *call) (any, error) {
 	if with.err != nil {
 		return nil, with.err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	found, err := c.client.Transaction(ctx, &tx, with.list...)
 	if err != nil {

@@ -36,7 +36,7 @@ func changeTree(c *call) (any, error) {
 	var sent int64
 	with.change(args.changeArgs)
 	with.add(safefile.OnSent(func(sentBytes, _ int64) { sent = sentBytes }))
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	found, err := c.client.ChangeTree(ctx, &tx, with.list...)
 	value := object{"result": canonical(found.GetResult()), "changedCount": found.GetChangedCount(), "sentBytes": sent}

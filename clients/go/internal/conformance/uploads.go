@@ -54,7 +54,7 @@ func upload(c *call) (any, error) {
 		defer mutex.Unlock()
 		resumed = append(resumed, offset)
 	}))
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	defer cancel()
 	found, err := c.client.Upload(ctx, args.Path, source, with.list...)
 	if err != nil {

@@ -46,7 +46,7 @@ func startWatch(c *call) (any, error) {
 	if args.Recursive {
 		with.add(safefile.Recursive())
 	}
-	ctx, cancel := args.streamContext()
+	ctx, cancel := args.streamContext(c.ctx)
 	found := &watch{cancel: cancel, moved: make(chan struct{})}
 	go func() {
 		defer cancel()
@@ -86,7 +86,7 @@ func watchNext(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := args.context()
+	ctx, cancel := args.context(c.ctx)
 	defer cancel()
 	enough := func() bool { return found.changes >= args.Changes && (len(found.events) > 0 || !found.ended) }
 	if err := found.wait(ctx, enough); err != nil {
