@@ -39,6 +39,14 @@ def host_of(address: str) -> str:
     return re.sub(r":\d*$", "", address).strip("[]")
 
 
+def name_in(target: str) -> str | None:
+    """The host:port of a target whose host is a name for the system's DNS servers."""
+    name = re.sub(r"^dns:(///)?", "", target)
+    found = _HOST_AND_PORT.fullmatch(name)
+    is_name = found and found[1] not in _SCHEMES and not re.fullmatch(r"[\d.]+|\[.*", found[1])
+    return name if is_name else None
+
+
 def _are_local(target: str) -> list[bool]:
     """Tells for each address whether it is on this machine."""
     scheme, _, rest = target.partition(":")

@@ -12,6 +12,7 @@ import grpc
 from safefile.cancellation import ending
 from safefile.connection import Connection, wait
 from safefile.options import TreeOptions
+from safefile.own_locks import changed_by
 from safefile.source import Source
 from safefile.trace_context import trace_metadata
 from safefile.tree_state import ENDED, SILENT, TreeState
@@ -23,6 +24,12 @@ from safefile.v1.tree_service_pb2_grpc import TreeServiceStub
 
 def change_tree(connection: Connection, volume: str, steps: TreeTransaction, options: TreeOptions) -> TreeResult:
     state = TreeState(volume, steps, options, Source, connection.retry())
+    paths = [path for step in steps.steps for path in changed_by(step.operation)]
+    with connection.own_locks.claim(state.header, paths):
+        return _run(connection, state, options)
+
+
+def _run(connection: Connection, state: TreeState[Source], options: TreeOptions) -> TreeResult:
     for content in state.unmeasured():
         for piece in content.source.pieces(0):
             state.check_cancel()
@@ -43,7 +50,7 @@ class _Attempt:
         self._state = state
         self._idle_timeout = connection.settings.idle_timeout
         self._outbox: Outbox[ChangeTreeRequest] = Outbox(self._idle_timeout)
-        self._answers: queue.SimpleQueue[ChangeTreeResponse | grpc.RpcError | None] = queue.SimpleQueue()
+        self._answers: queue.SimpleQueue[ChangeTreeResponse | Exception | None] = queue.SimpleQueue()
         self._call = TreeServiceStub(connection.channel).ChangeTree(self._outbox, metadata=trace_metadata())
 
     def run(self, options: TreeOptions) -> TreeResult:
@@ -92,6 +99,9 @@ class _Attempt:
         if isinstance(answer, grpc.RpcError):
             self._state.check_cancel()
             raise self._state.failed(answer) from answer
+        if isinstance(answer, Exception):
+            # An interceptor has raised it.
+            raise answer
         self._state.hear(answer)
 
     def _listen(self) -> None:
@@ -99,7 +109,7 @@ class _Attempt:
             for answer in self._call:
                 self._answers.put(answer)
             self._answers.put(None)
-        except grpc.RpcError as error:
+        except Exception as error:
             self._answers.put(error)
         finally:
             self._outbox.close()

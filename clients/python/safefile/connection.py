@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import Protocol, TypeVar, cast
+from typing import Protocol, TypeVar
 
 import grpc
 
 from safefile.access import Access
 from safefile.cancellation import Cancellation, ending
+from safefile.channel import Channel
 from safefile.errors import SafefileError, cancelled, failed_change
 from safefile.idle_timer import Watchdog
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
 from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
-from safefile.secured_channel import SecuredChannel
-from safefile.settings import Settings, channel_options, server_name_of, target_of
+from safefile.settings import Settings
 from safefile.trace_context import trace_metadata
 
 Q = TypeVar("Q")
@@ -43,23 +43,21 @@ class Connection:
         self.watchdog = Watchdog()
         self.own_locks = OwnLocks()
         self._access = access
-        target = target_of(address, encrypted=access.credentials is not None)
-        options = channel_options(settings.retry, target, server_name_of(address, access, target))
-
-        def make(credentials: grpc.ChannelCredentials | None) -> grpc.Channel:
-            if credentials is None:
-                return grpc.insecure_channel(target, options)
-            return grpc.secure_channel(target, credentials, options)
-
-        is_plain = access.token is None and not access.is_encrypted
-        self.channel: grpc.Channel = make(None) if is_plain else cast(grpc.Channel, SecuredChannel(make, access))
+        channel = Channel(address, access, settings)
+        self.channel: grpc.Channel = channel
+        self.failover = channel.failover
 
     def close(self) -> None:
         self.channel.close()
         self.watchdog.close()
 
     def retry(self) -> Retry:
-        return Retry(self.settings.retry, renews_token=self._access.renews_token, on_refused=self._access.refused)
+        return Retry(
+            self.settings.retry,
+            renews_token=self._access.renews_token,
+            on_refused=self._access.refused,
+            failovers=self.failover,
+        )
 
     def unary(self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""

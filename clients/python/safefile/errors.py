@@ -41,6 +41,9 @@ _TOO_LARGE = re.compile(r"header with status: 413\b")
 # While the library is still sending, it reports its own failed write, and drops the status of such an answer.
 _ANSWERED_EARLY = "Pending writes failed due to stream closure (Data frame with END_STREAM flag received)"
 _STREAM_BROKE = re.compile(r"RST_STREAM with error code [012]\b")
+# How it reports a connection that ends under a call, with one of these codes if not with UNAVAILABLE.
+_CONNECTION_ENDED = re.compile(r"Stream removed|GOAWAY|Socket closed|RST_STREAM with error code [578]\b")
+_TRANSPORT_CODES = (grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED)
 _TOO_LARGE_MESSAGE = (
     "A proxy refused the request as too large (HTTP 413). Nothing was changed. "
     "Raise the proxy's limit; in nginx it is client_max_body_size."
@@ -183,6 +186,8 @@ class SafefileError(Exception):
             code, message = grpc.StatusCode.UNAVAILABLE, _ANSWERED_EARLY_MESSAGE
         elif status is None and _STREAM_BROKE.search(message):
             # A proxy resets the stream when it has lost its replica.
+            code = grpc.StatusCode.UNAVAILABLE
+        elif status is None and code in _TRANSPORT_CODES and _CONNECTION_ENDED.search(message):
             code = grpc.StatusCode.UNAVAILABLE
         found = error_of(code, message, details)
         found.__cause__ = call

@@ -10,9 +10,9 @@ from typing import Self
 
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
-from safefile.own_locks import OwnLocks, Scope
+from safefile.own_locks import OwnLocks, fencing_token_of
 from safefile.renewal import Renewal
-from safefile.v1.lock_service_pb2 import Lock
+from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
 
 class HeldLock:
@@ -29,12 +29,14 @@ class HeldLock:
         renew: Callable[[float, Cancellation], object],
         release: Callable[[], bool],
         own_locks: OwnLocks | None = None,
+        request: AcquireLockRequest | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take, and with a Cancellation that ends it."""
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
-        self._scope = Scope(own_locks, lock)
+        self._request = request or AcquireLockRequest()
+        self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -51,8 +53,8 @@ class HeldLock:
 
     @property
     def fencing_token(self) -> int:
-        """The fencing token of the first path. It rises with every exclusive holder."""
-        return self.lock.targets[0].fencing_token if self.lock.targets else 0
+        """The fencing token of the first exclusive path that was named. It rises with every exclusive holder."""
+        return fencing_token_of(self.lock, self._request.targets)
 
     @property
     def lost(self) -> SafefileError | None:
@@ -62,10 +64,10 @@ class HeldLock:
 
     def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
-        self._scope.end()
         if self._ending.cancelled:
             return False
         self._look()
+        self._scope.is_released = True
         self._ending.cancel()
         self._thread.join()
         return self._release()
@@ -75,6 +77,7 @@ class HeldLock:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
+        self._scope.exit()
         # A failed release does not turn successful work into an error: the lock expires by itself.
         with contextlib.suppress(Exception):
             self.release()
@@ -86,7 +89,7 @@ class HeldLock:
             loss = self._renewal.begin()
             if loss is None:
                 try:
-                    self._renew_once(max(0.001, self._renewal.left), self._ending)
+                    self._renew_once(self._renewal.timeout, self._ending)
                     self._renewal.renewed()
                 except Exception as failure:
                     # The next attempt may succeed, whatever the error was.
@@ -107,4 +110,5 @@ class HeldLock:
             return
         with self._losing:
             self._loss = self._loss or loss
+        self._scope.is_lost = True
         self.cancellation.cancel()

@@ -7,7 +7,7 @@ import datetime
 import time
 import uuid
 from collections.abc import Callable, Iterable, Mapping
-from typing import Literal, Protocol, TypeAlias, TypedDict
+from typing import Any, Literal, Protocol, TypeAlias, TypedDict
 
 from google.protobuf.duration_pb2 import Duration
 from google.protobuf.timestamp_pb2 import Timestamp
@@ -30,6 +30,8 @@ class ClientOptions(TypedDict, total=False):
     timeout: float
     idle_timeout: float
     retry: RetryPolicy | None
+    interceptors: Iterable[Any]
+    channel_options: Iterable[tuple[str, Any]]
 
 
 class CallOptions(TypedDict, total=False):
@@ -56,7 +58,7 @@ class TransactionOptions(CallOptions, total=False):
     """The order among waiting operations: -100 to 100, higher first."""
     lock_id: str
     """The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended.
-    Default: the lock of a block of `locks.hold` around the call, if it covers the path.
+    Default: the lock of a block of `locks.hold` around the call.
     """
     labels: Mapping[str, str]
     """Stored with the revision. No secrets."""
@@ -226,9 +228,11 @@ class LockOptions(CallOptions, total=False):
     request_id: str | None
     """Makes it safe to repeat the whole call. Default: a new UUID."""
     owner: str
-    """A name of the caller, shown to people who list locks."""
+    """A name of the caller, shown to people who list locks. Default: PROGRAM@HOST:PID."""
     session: str
-    """The same for all locks that a program holds together, so that the service finds deadlocks between them."""
+    """The same for all locks that a program holds together, so that the service finds deadlocks between them.
+    Default: that of the enclosing block of `locks.hold`, or else the request id.
+    """
     labels: Mapping[str, str]
     """Shown to people who list locks. No secrets."""
 

@@ -8,30 +8,49 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
+from weakref import WeakValueDictionary
 
 from safefile.errors import SafefileError
 from safefile.options import Change
 from safefile.v1 import file_ops_service_pb2 as files
 from safefile.v1 import tree_service_pb2 as trees
+from safefile.v1.common_pb2 import MutationOptions
 from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, LOCK_SCOPE_SUBTREE, Lock, LockTarget
+from safefile.v1.recovery_service_pb2 import ImportHeader, PinRevisionRequest, StartRestoreRequest
 
+# The innermost lock comes first.
 _SCOPES: ContextVar[tuple[Scope, ...]] = ContextVar("safefile_lock_scopes", default=())
 
 
+@dataclasses.dataclass(eq=False)
 class Scope:
-    """The block of a held lock. It reaches the code in it and the tasks that it starts, until the lock is released."""
+    """The block of a held lock. It reaches the code in it and the tasks that it starts.
 
-    def __init__(self, owner: OwnLocks | None, lock: Lock) -> None:
-        self.owner = owner
-        self.lock = lock
-        self.is_open = True
+    Its state is in flags, because tasks that outlive the block have their own copy of the context variable.
+    """
+
+    owner: OwnLocks
+    lock: Lock
+    session: str
+    is_released: bool = False
+    is_lost: bool = False
+
+    @property
+    def fences(self) -> bool:
+        """A lost lock does so for ever, so that even a task that outlives the block fails with LOCK_LOST."""
+        return self.is_lost or not self.is_released
 
     def enter(self) -> None:
-        _SCOPES.set((*(scope for scope in _SCOPES.get() if scope.is_open), self))
+        # A task that outlives a lost lock may take a new one. Within that, the old lock no longer fences it.
+        outer = [each for each in _SCOPES.get() if each.fences]
+        self._replaced = [each for each in outer if each.owner is self.owner and each.is_released]
+        _SCOPES.set((self, *(each for each in outer if each not in self._replaced)))
 
-    def end(self) -> None:
-        # A flag, because tasks that outlive the block have their own copy of the variable.
-        self.is_open = False
+    def exit(self) -> None:
+        # Not `reset`: blocks in generators may end out of order, or in another context.
+        if self in _SCOPES.get():
+            _SCOPES.set((*(each for each in _SCOPES.get() if each is not self), *self._replaced))
+        self._replaced = []
 
 
 class OwnLocks:
@@ -42,6 +61,8 @@ class OwnLocks:
         self._locks: dict[str, tuple[Lock, float]] = {}
         """By id, each with the monotonic time at which it ends."""
         self._count_max = 0
+        self._scopes: WeakValueDictionary[str, Scope] = WeakValueDictionary()
+        """Those of held locks that are not released, by id."""
 
     def note(self, lock: Lock) -> Lock:
         """Notes a lock that was acquired or renewed, and returns it."""
@@ -54,29 +75,52 @@ class OwnLocks:
                 self._count_max = 2 * len(self._locks)
         return lock
 
-    def forget(self, lock_id: str) -> None:
+    def scope_of(self, lock: Lock, session: str) -> Scope:
+        scope = Scope(self, lock, session)
+        with self._guard:
+            self._scopes[lock.lock_id] = scope
+        return scope
+
+    def forget(self, lock_id: str) -> Scope | None:
+        """Notes that the release of a lock begins. Returns its scope, if it is a held lock."""
         with self._guard:
             self._locks.pop(lock_id, None)
+            scope = self._scopes.pop(lock_id, None)
+        if scope is not None:
+            scope.is_released = True
+        return scope
+
+    def enclosing(self, volume: str = "") -> list[Scope]:
+        """The locks of this client that fence the running code, the innermost first."""
+        scopes = _SCOPES.get()
+        return [each for each in scopes if each.owner is self and each.fences and volume in ("", each.lock.volume)]
 
     def in_scope(self, volume: str, paths: Sequence[str]) -> str:
-        """The id of the lock that a change of these paths uses here. "" for none.
+        """The id of the lock that a change of these paths passes here. "" for none."""
+        locks = {each.lock.lock_id: _targets_of(each.lock, volume) for each in self.enclosing(volume)}
+        for lock_id, targets in locks.items():
+            if any(_meets(target, path) for target in targets if target.mode != LOCK_MODE_SHARED for path in paths):
+                return lock_id
+        # A change that passed a shared lock could alter what that lock keeps unchanged.
+        for lock_id, targets in locks.items():
+            if all(target.mode != LOCK_MODE_SHARED for target in targets):
+                return lock_id
+        return ""
 
-        A change can name one lock, so it is the innermost of those that cover the most paths. A lock that is lost still
-        counts: the service must refuse the change.
-        """
-        found, most = "", 1
-        for scope in _SCOPES.get():
-            if scope.is_open and scope.owner is self:
-                targets = [each for each in _targets_of(scope.lock, volume) if each.mode != LOCK_MODE_SHARED]
-                count = sum(any(_meets(target, path) for target in targets) for path in paths)
-                if count >= most:
-                    found, most = scope.lock.lock_id, count
-        return found
+    def fence(
+        self, volume: str, message: MutationOptions | StartRestoreRequest | ImportHeader | trees.StartTreeJobRequest
+    ) -> None:
+        """Makes a request depend on all enclosing locks besides the one that it passes."""
+        ids = [each.lock.lock_id for each in self.enclosing(volume)]
+        message.fencing_lock_ids.extend(each for each in ids if each != message.lock_id)
 
-    def claim(self, request: Change) -> AbstractContextManager[None]:
-        """Gives a request the lock in scope, unless it names one. Send it in the block that this returns."""
-        paths = changed_by(request)
-        request.options.lock_id = request.options.lock_id or self.in_scope(request.volume, paths)
+    def claim(self, request: Change, paths: Sequence[str] = ()) -> AbstractContextManager[None]:
+        """Gives a change the enclosing locks. Send it in the block that this returns."""
+        paths = paths or changed_by(request)
+        # The service refuses a pin that passes a lock.
+        if not request.options.lock_id and not isinstance(request, PinRevisionRequest):
+            request.options.lock_id = self.in_scope(request.volume, paths)
+        self.fence(request.volume, request.options)
         return self.naming(request.volume, paths, request.options.lock_id)
 
     @contextmanager
@@ -107,6 +151,13 @@ class OwnLocks:
                 if any(_meets(target, path) for path in paths):
                     return lock.lock_id, target
         return None
+
+
+def fencing_token_of(lock: Lock, named: Sequence[LockTarget]) -> int:
+    """The token of the first exclusive path that the caller has named. The service sorts the paths."""
+    first = next((target.path for target in named if target.mode != LOCK_MODE_SHARED), "")
+    tokens = {held.target.path: held.fencing_token for held in lock.targets if held.fencing_token}
+    return tokens.get(first) or next(iter(tokens.values()), 0)
 
 
 def changed_by(request: object) -> list[str]:

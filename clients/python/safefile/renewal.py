@@ -11,6 +11,8 @@ from safefile.errors import Details, SafefileError
 
 # The pause after a failed renewal. Renewals are repeated until the lock expires.
 _RETRY = 0.2
+# A silent replica behind a proxy must not use up the time of the lock.
+_ATTEMPT_SECONDS = 5.0
 
 
 class Renewal:
@@ -35,6 +37,11 @@ class Renewal:
         """How long the lock lasts at least without another renewal."""
         return self._end - self._now()
 
+    @property
+    def timeout(self) -> float:
+        """How long the next attempt to renew may take."""
+        return max(0.001, min(self.left, max(_ATTEMPT_SECONDS, self.ttl / 6)))
+
     def begin(self) -> SafefileError | None:
         """Notes that a renewal begins. Returns the error when the lock has already expired."""
         self._asked = self._now()
@@ -46,7 +53,8 @@ class Renewal:
             return None
         lost = SafefileError(
             grpc.StatusCode.ABORTED,
-            "The lock ran out before it could be renewed. What was done under it last may not have been alone.",
+            "The lock ran out before it could be renewed, so another program may hold it. "
+            "Acquire a new lock, and read the files again.",
             Details(reason="LOCK_LOST"),
         )
         lost.__cause__ = self._failure

@@ -26,6 +26,7 @@ from safefile.options import (
     mutation_options,
     request_id_of,
 )
+from safefile.owner_name import owner_name
 from safefile.path import StrPath, path_of
 from safefile.transaction import Transaction, edits_bytes, timestamp_of
 from safefile.v1 import tree_service_pb2 as trees
@@ -312,7 +313,7 @@ def acquire(
         lock_wait=None if lock_wait is None else duration_of(lock_wait),
         priority=options.get("priority", 0),
         request_id=request_id_of(options.get("request_id")),
-        owner_name=options.get("owner", ""),
+        owner_name=options.get("owner", owner_name()),
         session=options.get("session", ""),
         labels=options.get("labels", {}),
     )

@@ -8,6 +8,7 @@ import random
 import sys
 import time
 from collections.abc import Callable
+from typing import Protocol
 
 import grpc
 
@@ -37,6 +38,15 @@ class RetryPolicy:
     backoff_max: float = 5.0
 
 
+class Failovers(Protocol):
+    """How often a client has changed its replica, and how many it has."""
+
+    count: int
+
+    @property
+    def replica_count(self) -> int: ...
+
+
 class Retry:
     """Counts the attempts of one call, and remembers whether one of them may have committed."""
 
@@ -48,10 +58,13 @@ class Retry:
         *,
         renews_token: bool = False,
         on_refused: Callable[[float], object] = lambda _: None,
+        failovers: Failovers | None = None,
     ) -> None:
         """`on_refused` is told that a token was refused, with the monotonic time of the call's last progress."""
         self._on_refused = on_refused
         self._progressed = time.monotonic()
+        self._failovers = failovers
+        self._failover_count = failovers.count if failovers else 0
         self._policy = policy
         self._chance = chance
         self._now = now
@@ -72,7 +85,7 @@ class Retry:
             return 0.0
         if not isinstance(error, SafefileError) or error.code is not grpc.StatusCode.UNAVAILABLE:
             raise error
-        pause = max(self._backoff(), error.retry_after or 0.0)
+        pause = 0.0 if self._moves_to_untried() else max(self._backoff(), error.retry_after or 0.0)
         now = self._now()
         if self._failed is None:
             self._failed = now
@@ -112,6 +125,13 @@ class Retry:
         elif self.unsettled is not None and not answered:
             return failure.having("UNKNOWN")
         return failure
+
+    def _moves_to_untried(self) -> bool:
+        """Failed replicas come last, so the first attempts each go to another one."""
+        if self._failovers is None:
+            return False
+        before, self._failover_count = self._failover_count, self._failovers.count
+        return self._failover_count > before and self._attempts < self._failovers.replica_count
 
     def _backoff(self) -> float:
         longest = min(

@@ -6,6 +6,7 @@ import dataclasses
 import ipaddress
 import socket
 from collections.abc import Sequence
+from typing import Any
 
 from safefile.access import Access
 from safefile.address import check, host_of, is_local, stays_local
@@ -32,6 +33,8 @@ class Settings:
     timeout: float = 30.0
     idle_timeout: float = 60.0
     retry: RetryPolicy = dataclasses.field(default_factory=RetryPolicy)
+    interceptors: Sequence[Any] = ()
+    channel_options: Sequence[tuple[str, Any]] = ()
 
 
 def target_of(address: str | Sequence[str], *, encrypted: bool = False) -> str:

@@ -70,7 +70,7 @@ class TreeState(Generic[S]):
         retry: Retry,
     ) -> None:
         steps = transaction.steps
-        self._header = TreeHeader(
+        self.header = TreeHeader(
             volume=volume,
             options=mutation_options(options),
             operation_count=len(steps),
@@ -78,7 +78,7 @@ class TreeState(Generic[S]):
         )
         self._options = options
         self._retry = retry
-        self._request_id = self._header.options.request_id
+        self._request_id = self.header.options.request_id
         self._operations: list[TreeOperation] = []
         self._contents: list[Content[S]] = []
         # The server refuses too many by their number alone, so their contents need not be read.
@@ -107,7 +107,7 @@ class TreeState(Generic[S]):
 
     def opening(self) -> Iterator[ChangeTreeRequest]:
         """The header and the operations, in messages well below 1 MiB."""
-        yield ChangeTreeRequest(header=self._header)
+        yield ChangeTreeRequest(header=self.header)
         first = size_bytes = 0
         for end, operation in enumerate(self._operations, 1):
             size_bytes += operation.ByteSize()

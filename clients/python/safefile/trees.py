@@ -14,7 +14,6 @@ from safefile.connection import Connection
 from safefile.history import History
 from safefile.keywords import checks_keywords
 from safefile.options import ChangeOptions, TreeOptions
-from safefile.own_locks import changed_by
 from safefile.path import StrPath
 from safefile.settings import Settings
 from safefile.tree_transaction import TreeTransaction
@@ -54,9 +53,4 @@ class Trees(History):
         `request_id` and steps resumes it, too, or returns the result of the first. There is no timeout: the call is
         repeated when the server has been silent for the client's `idle_timeout`.
         """
-        volume, own_locks = self._volume(options), self._connection.own_locks
-        paths = [path for step in steps.steps for path in changed_by(step.operation)]
-        if options.get("lock_id") is None and (lock_id := own_locks.in_scope(volume, paths)):
-            options["lock_id"] = lock_id
-        with own_locks.naming(volume, paths, options.get("lock_id", "")):
-            return change_tree(self._connection, volume, steps, options)
+        return change_tree(self._connection, self._volume(options), steps, options)

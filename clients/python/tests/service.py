@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent import futures
 from contextlib import contextmanager
 from typing import Any
@@ -48,6 +48,8 @@ class Service(FileOpsServiceServicer):
         self.silent = False
         self.on_failure: Callable[[], object] = bool
         self.address = ""
+        self.stop: Callable[[], object] = bool
+        self.traceparents: list[str] = []
 
     def WriteFile(self, request: WriteFileRequest, context: Any) -> WriteFileResponse:
         self._note(request, context)
@@ -70,6 +72,7 @@ class Service(FileOpsServiceServicer):
     def UploadFile(self, request_iterator: Iterator[UploadFileRequest], context: Any) -> UploadFileResponse:
         received: list[UploadFileRequest] = []
         self.uploads.append(received)
+        self._note_trace(context)
         for request in request_iterator:
             received.append(request)
             if len(self.uploads) <= self.failures and len(received) >= self.upload_messages:
@@ -78,7 +81,11 @@ class Service(FileOpsServiceServicer):
             self._wait(context)
         return UploadFileResponse(result=MutationResult(request_id=received[0].header.options.request_id))
 
+    def _note_trace(self, context: Any) -> None:
+        self.traceparents += [value for key, value in context.invocation_metadata() if key == "traceparent"]
+
     def _note(self, request: Any, context: Any) -> None:
+        self._note_trace(context)
         self.requests.append(request)
         self.metadata.append(dict(context.invocation_metadata()))
         if len(self.requests) <= self.failures:
@@ -98,11 +105,15 @@ class Service(FileOpsServiceServicer):
 
 
 @contextmanager
-def serving() -> Iterator[Service]:
+def serving(
+    address: str = "127.0.0.1:0", tls: grpc.ServerCredentials | None = None, handlers: Sequence[Any] = ()
+) -> Iterator[Service]:
     service = Service()  # type: ignore[abstract]
-    server = grpc.server(futures.ThreadPoolExecutor(max_workers=8))
+    server = grpc.server(futures.ThreadPoolExecutor(max_workers=8), list(handlers))
     add_FileOpsServiceServicer_to_server(service, server)
-    service.address = f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}"
+    port = server.add_secure_port(address, tls) if tls else server.add_insecure_port(address)
+    service.address = f"{address.partition(':')[0]}:{port}"
+    service.stop = lambda: server.stop(None).wait()
     server.start()
     try:
         yield service

@@ -1,4 +1,5 @@
 import asyncio
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import PurePosixPath
 
@@ -20,6 +21,7 @@ def test_changes_in_the_block_use_the_lock(real: Client, folder: str) -> None:
         real.transaction(Transaction().move(f"{folder}-beside", tree / "e"), lock_wait=0)
         real.change_tree(TreeTransaction().write(tree / "f", b"f"), lock_wait=0)
         real.write(f"{folder}-inner", b"", lock_wait=0)
+        real.pin(tree / "a", 1)
         real.snapshots.create(tree, folder)
         real.tree_jobs.run("remove", tree / "d")
     assert [PurePosixPath(file.path).name for file in real.list(tree)] == ["a", "b", "e", "f"]
@@ -41,13 +43,52 @@ def test_a_shared_lock_is_named(real: Client, folder: str) -> None:
         real.write(folder, b"", lock_wait=0)
 
 
-def test_a_lost_lock_fails_only_the_changes_that_it_covers(real: Client, folder: str) -> None:
-    with real.locks.hold(folder, subtree=True) as held:
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_lost_lock_fences_each_change_of_its_block(real: Client, folder: str, shared: bool) -> None:
+    path = f"{folder}/a"
+    first = real.write(path, b"")
+    archive = real.export_tree(folder).read()
+    changes: list[Callable[[], object]] = [
+        lambda: real.write(path, b"x"),
+        lambda: real.upload(path, b"x"),
+        lambda: real.transaction(Transaction().remove(path)),
+        lambda: real.change_tree(TreeTransaction().remove(path)),
+        lambda: real.pin(path, 1),
+        lambda: real.start_restore(path, as_of_operation=first.operation_id),
+        lambda: real.import_tree(folder, archive),
+        lambda: real.tree_jobs.start("remove", folder),
+        lambda: real.tree_jobs.run("remove", folder),
+    ]
+    with real.locks.hold(f"{folder}-leader", shared=shared, ttl=300) as held, ThreadPoolExecutor(1) as pool:
         real.locks.break_(held.lock_id, "a test")
-        real.write(f"{folder}-beside", b"")
-        with pytest.raises(SafefileError) as raised:
-            real.write(f"{folder}/a", b"")
-    assert raised.value.reason == "LOCK_LOST"
+        for change in changes:
+            with pytest.raises(SafefileError) as raised:
+                change()
+            assert raised.value.reason == "LOCK_LOST"
+        pool.submit(real.write, path, b"other work").result()
+    real.write(path, b"after the block")
+
+
+def test_a_task_that_outlives_a_lost_lock_is_fenced_except_within_a_new_one(replica: Replica, folder: str) -> None:
+    async def straggle(client: aio.Client, ended: asyncio.Event) -> None:
+        await ended.wait()
+        for _ in range(2):
+            with pytest.raises(SafefileError) as raised:
+                await client.write(folder, b"")
+            assert raised.value.reason == "LOCK_LOST"
+            async with client.locks.hold(f"{folder}-leader"):
+                await client.write(folder, b"")
+
+    async def main() -> None:
+        ended = asyncio.Event()
+        async with aio.Client(replica.address) as client:
+            async with client.locks.hold(f"{folder}-leader", ttl=300) as held:
+                task = asyncio.create_task(straggle(client, ended))
+                await client.locks.break_(held.lock_id, "a test")
+            ended.set()
+            await task
+
+    asyncio.run(main())
 
 
 def test_only_the_tasks_of_the_block_get_it(replica: Replica, folder: str) -> None:

@@ -42,3 +42,7 @@ def test_the_server_says_that_it_is_lost() -> None:
     renewal = Renewal(9.0, 100.0, Clock())
     lost = SafefileError(grpc.StatusCode.ABORTED, "m", Details(reason="LOCK_LOST"))
     assert renewal.failed(lost) is lost
+
+
+def test_an_attempt_leaves_time_for_others() -> None:
+    assert [Renewal(ttl, 100.0, Clock()).timeout for ttl in (2.0, 15.0, 60.0)] == [2.0, 5.0, 10.0]

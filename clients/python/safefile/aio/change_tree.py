@@ -14,6 +14,7 @@ from safefile.aio.connection import Connection, ending_in_loop, is_own, metadata
 from safefile.aio.source import AsyncSource
 from safefile.aio.upload import ExpiredError, Stream
 from safefile.options import TreeOptions
+from safefile.own_locks import changed_by
 from safefile.tree_state import ENDED, SILENT, TreeState
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.tree_service_pb2 import ChangeTreeRequest, ChangeTreeResponse, TreeResult
@@ -24,6 +25,12 @@ _Stream: TypeAlias = Stream[ChangeTreeRequest, ChangeTreeResponse]
 
 async def change_tree(connection: Connection, volume: str, steps: TreeTransaction, options: TreeOptions) -> TreeResult:
     state = TreeState(volume, steps, options, AsyncSource, connection.retry())
+    paths = [path for step in steps.steps for path in changed_by(step.operation)]
+    with connection.own_locks.claim(state.header, paths):
+        return await _run(connection, state, options)
+
+
+async def _run(connection: Connection, state: TreeState[AsyncSource], options: TreeOptions) -> TreeResult:
     for content in state.unmeasured():
         async for piece in content.source.pieces(0):
             state.check_cancel()

@@ -14,13 +14,14 @@ import grpc
 import grpc.aio
 
 from safefile.access import Access
+from safefile.aio.call_state import soon
+from safefile.aio.channel import Channel
 from safefile.cancellation import Cancellation, ending
 from safefile.errors import SafefileError, cancelled, failed_change
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
 from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
-from safefile.secured_channel import SecuredChannel
-from safefile.settings import Settings, channel_options, server_name_of, target_of
+from safefile.settings import Settings
 from safefile.trace_context import trace_metadata
 
 Q = TypeVar("Q")
@@ -54,24 +55,20 @@ class Connection:
         self.settings = settings
         self.own_locks = OwnLocks()
         self._access = access
-        target = target_of(address, encrypted=access.credentials is not None)
-        options = channel_options(settings.retry, target, server_name_of(address, access, target))
-
-        def make(credentials: grpc.ChannelCredentials | None) -> grpc.aio.Channel:
-            if credentials is None:
-                return grpc.aio.insecure_channel(target, options)
-            return grpc.aio.secure_channel(target, credentials, options)
-
-        is_plain = access.token is None and not access.is_encrypted
-        self.channel: grpc.aio.Channel = (
-            make(None) if is_plain else cast(grpc.aio.Channel, SecuredChannel(make, access))
-        )
+        channel = Channel(address, access, settings)
+        self.channel: grpc.aio.Channel = channel
+        self.failover = channel.failover
 
     async def close(self) -> None:
         await self.channel.close()
 
     def retry(self) -> Retry:
-        return Retry(self.settings.retry, renews_token=self._access.renews_token, on_refused=self._access.refused)
+        return Retry(
+            self.settings.retry,
+            renews_token=self._access.renews_token,
+            on_refused=self._access.refused,
+            failovers=self.failover,
+        )
 
     async def unary(self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
@@ -157,7 +154,7 @@ async def wait(seconds: float, cancel: Cancellation | None) -> bool:
 def ending_in_loop(cancel: Cancellation | None, callback: Callable[[], object]) -> Iterator[None]:
     """Like `ending`, but the callback runs in this loop, whichever thread cancels."""
     loop = asyncio.get_running_loop()
-    with ending(cancel, lambda: _soon(loop, callback)):
+    with ending(cancel, lambda: soon(loop, callback)):
         yield
 
 
@@ -170,9 +167,3 @@ def is_own(call: Cancellable | None, cancel: Cancellation | None) -> bool:
     if task is not None and task.cancelling() > 0:
         return False
     return (cancel is not None and cancel.cancelled) or (call is not None and call.cancelled())
-
-
-def _soon(loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
-    # RuntimeError means that the loop has ended, and with it all its calls.
-    with contextlib.suppress(RuntimeError):
-        loop.call_soon_threadsafe(callback)

@@ -10,9 +10,9 @@ from typing import Any, Self
 
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
-from safefile.own_locks import OwnLocks, Scope
+from safefile.own_locks import OwnLocks, fencing_token_of
 from safefile.renewal import Renewal
-from safefile.v1.lock_service_pb2 import Lock
+from safefile.v1.lock_service_pb2 import AcquireLockRequest, Lock
 
 
 class HeldLock:
@@ -29,12 +29,14 @@ class HeldLock:
         renew: Callable[[float], Awaitable[object]],
         release: Callable[[], Awaitable[bool]],
         own_locks: OwnLocks | None = None,
+        request: AcquireLockRequest | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take."""
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
-        self._scope = Scope(own_locks, lock)
+        self._request = request or AcquireLockRequest()
+        self._scope = (own_locks or OwnLocks()).scope_of(lock, self._request.session)
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -50,8 +52,8 @@ class HeldLock:
 
     @property
     def fencing_token(self) -> int:
-        """The fencing token of the first path. It rises with every exclusive holder."""
-        return self.lock.targets[0].fencing_token if self.lock.targets else 0
+        """The fencing token of the first exclusive path that was named. It rises with every exclusive holder."""
+        return fencing_token_of(self.lock, self._request.targets)
 
     @property
     def lost(self) -> SafefileError | None:
@@ -61,10 +63,10 @@ class HeldLock:
 
     async def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
-        self._scope.end()
         if self._released:
             return False
         self._look()
+        self._scope.is_released = True
         self._released = True
         # The release continues when the task that awaits it is cancelled.
         self._ending = asyncio.create_task(self._end())
@@ -82,6 +84,7 @@ class HeldLock:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None
     ) -> None:
+        self._scope.exit()
         # A failed release does not turn successful work into an error: the lock expires by itself.
         with contextlib.suppress(Exception):
             await self.release()
@@ -94,7 +97,7 @@ class HeldLock:
             loss = self._renewal.begin()
             if loss is None:
                 try:
-                    await self._renew_once(max(0.001, self._renewal.left))
+                    await self._renew_once(self._renewal.timeout)
                     self._renewal.renewed()
                 except Exception as failure:
                     # The next attempt may succeed, whatever the error was.
@@ -109,6 +112,7 @@ class HeldLock:
     def _lose(self, loss: SafefileError | None) -> None:
         if loss is not None and self._loss is None:
             self._loss = loss
+            self._scope.is_lost = True
             self.cancellation.cancel()
 
 

@@ -331,7 +331,9 @@ class History:
         Returns once the service has checked all of it and has started the job that writes the files; `watch_restore`
         follows that job. The archive is sent once: after a failure, call again with the same `request_id`.
         """
-        attempt = ImportAttempt(requests.import_header(self._volume(options), path, options))
+        header = requests.import_header(self._volume(options), path, options)
+        self._connection.own_locks.fence(header.volume, header)
+        attempt = ImportAttempt(header)
         plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
         return await send(
             self._recovery.ImportTree, AsyncSource(archive), attempt, plan.cancel, idle_timeout, plan.timeout
@@ -339,6 +341,7 @@ class History:
 
     async def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)
+        self._connection.own_locks.fence(request.volume, request)
         with self._connection.own_locks.naming(request.volume, [request.target_path or request.path], request.lock_id):
             return await self._connection.unary(self._recovery.StartRestore, request, plan)
 

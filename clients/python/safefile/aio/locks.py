@@ -18,6 +18,7 @@ from safefile.path import StrPath, path_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
 from safefile.v1.lock_service_pb2 import (
+    AcquireLockRequest,
     BreakLockRequest,
     BreakLockResponse,
     GetWaitGraphRequest,
@@ -49,10 +50,18 @@ class Locks:
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Locks all of the paths or none. The lock expires after `ttl` seconds unless it is renewed, as `hold` does."""
-        request = requests.acquire(options.get("volume", self._settings.volume), targets, options)
+        request = self._request(targets, options)
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
         with self._own.naming(request.volume, [target.path for target in request.targets]):
             return self._own.note((await self._connection.unary(self._stub.AcquireLock, request, plan)).lock)
+
+    def _request(
+        self, targets: StrPath | LockTarget | Iterable[StrPath | LockTarget], options: LockOptions
+    ) -> AcquireLockRequest:
+        request = requests.acquire(options.get("volume", self._settings.volume), targets, options)
+        if options.get("session") is None:
+            request.session = next((each.session for each in self._own.enclosing()), request.request_id)
+        return request
 
     async def renew(self, lock_id: str, *, ttl: float | None = None, **options: Unpack[CallOptions]) -> Lock:
         """Extends a lock to `ttl` seconds from now. Raises LOCK_LOST when the lock has ended."""
@@ -62,11 +71,12 @@ class Locks:
 
     async def release(self, lock_id: str, **options: Unpack[CallOptions]) -> bool:
         """Releases a lock. Returns False when it had ended before."""
-        self._own.forget(lock_id)
+        scope = self._own.forget(lock_id)
         plan = plan_of(self._settings, options)
-        return (
-            await self._connection.unary(self._stub.ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan)
-        ).released
+        answer = await self._connection.unary(self._stub.ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan)
+        if scope is not None and not answer.released:
+            scope.is_lost = True
+        return answer.released
 
     def hold(
         self,
@@ -78,12 +88,15 @@ class Locks:
             async with client.locks.hold("reports", subtree=True):
                 await client.write("reports/a", data)
 
-        Changes that the block makes to the locked paths use the lock. Other threads and tasks do not get it, except
-        tasks that the block starts. Without a block, pass `lock_id` to each change, and call `release`.
+        The lock fences each change that the block makes through this client, whatever its path: after its loss they
+        fail with LOCK_LOST. Other threads and tasks do not get it, except tasks that the block starts. Without a block,
+        pass `lock_id` to each change, and call `release`.
         """
 
         async def hold() -> HeldLock:
-            lock = await self.acquire(targets, **options)
+            request = self._request(targets, options)
+            same: LockOptions = {**options, "request_id": request.request_id, "session": request.session}
+            lock = await self.acquire(request.targets, **same)
             kept: CallOptions = {"timeout": options.get("timeout"), "cancel": options.get("cancel")}
             seconds = lock.remaining.ToNanoseconds() / 1e9
             # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
@@ -100,7 +113,9 @@ class Locks:
             def renew(timeout: float, cancel: Cancellation | None = None) -> Awaitable[object]:
                 return self.renew(lock.lock_id, ttl=seconds, timeout=timeout, cancel=cancel)
 
-            return HeldLock(lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id), self._own)
+            return HeldLock(
+                lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id), self._own, request
+            )
 
         return Holding(hold)
 

@@ -32,6 +32,7 @@ class TreeJobs(Service):
         """Starts a job. Each of its batches is atomic; the whole is not. A move and a copy need `target`."""
         request = requests.start_tree_job(self._volume(options), action, path, target, options)
         plan = plan_of(self._connection.settings, options, request.request_id)
+        self._connection.own_locks.fence(request.volume, request)
         with self._connection.own_locks.naming(request.volume, changed_by(request), request.lock_id):
             return (await self._connection.unary(self._stub.StartTreeJob, request, plan)).job
 

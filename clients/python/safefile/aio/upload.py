@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Coroutine
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable
 from typing import Any, Generic, cast
 
 import grpc
 import grpc.aio
 
+from safefile.aio.call_state import SEND_FAILED, broken_stream, final_status
 from safefile.aio.connection import ending_in_loop, is_own, metadata, wait
 from safefile.aio.source import AsyncSource
 from safefile.attempt import A, Attempt, Q, R
@@ -19,9 +20,6 @@ from safefile.errors import SafefileError
 from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse
-
-# How the gRPC library describes a message that it could not send.
-_SEND_FAILED = "Internal error from Core"
 
 
 async def upload(
@@ -167,29 +165,11 @@ class Stream(Generic[Q, A]):
         except TimeoutError as error:
             raise ExpiredError from error
         except grpc.aio.AioRpcError as error:
-            if error.details() != _SEND_FAILED:
+            if error.details() != SEND_FAILED:
                 raise
-            raise (self._status or _unavailable()) from error
+            raise (self._status or broken_stream()) from error
 
     def _note(self, call: Any) -> None:
-        code = _at_once(call.code())
-        details = _at_once(call.details())
-        if code is grpc.StatusCode.OK or (code is grpc.StatusCode.INTERNAL and details == _SEND_FAILED):
-            return
-        trailers = _at_once(call.trailing_metadata())
-        self._status = grpc.aio.AioRpcError(code, grpc.aio.Metadata(), trailers or grpc.aio.Metadata(), details)
-
-
-def _at_once(coroutine: Coroutine[Any, Any, Any]) -> Any:
-    """The result of a coroutine that need not wait, because the call has ended."""
-    try:
-        coroutine.send(None)
-    except StopIteration as result:
-        return result.value
-    raise AssertionError("a call that has ended has a status")
-
-
-def _unavailable() -> grpc.aio.AioRpcError:
-    """The error when only the library's own status is known: the connection broke."""
-    nothing = grpc.aio.Metadata()
-    return grpc.aio.AioRpcError(grpc.StatusCode.UNAVAILABLE, nothing, nothing, "the stream broke")
+        status = final_status(call)
+        if status.code() is not grpc.StatusCode.OK and status.details() != SEND_FAILED:
+            self._status = status

@@ -1,0 +1,77 @@
+"""The channel of a client for asyncio. It fails over, sends tokens and runs interceptors, also for generated stubs."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any, Self
+
+import grpc
+import grpc.aio
+
+from safefile.access import Access
+from safefile.aio.call import CALLS
+from safefile.aio.call_state import LAST_INTERCEPTORS, CallState, soon
+from safefile.certificates import Certificates
+from safefile.failover import Failover
+from safefile.method import Method, Methods
+from safefile.replicas import Endpoint, Replicas
+from safefile.settings import Settings
+
+
+class Channel(Methods, grpc.aio.Channel):
+    def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
+        for each in settings.interceptors:
+            if not isinstance(each, grpc.aio.ClientInterceptor):
+                raise TypeError(f"an interceptor must be a grpc.aio.ClientInterceptor, not {type(each).__name__}")
+        transport = _Transport(settings.interceptors)
+        self.failover = Failover(Replicas(address, access, settings), Certificates(access), transport)
+        self._access = access
+
+    def _callable(self, method: Method) -> Any:
+        def call(request: Any = None, timeout: float | None = None, metadata: Any = None, **options: Any) -> Any:
+            request = options.pop("request_iterator", request)
+            options["metadata"] = grpc.aio.Metadata(*(metadata or ()), *self._access.headers())
+            return CALLS[method.kind](CallState(self.failover, method, request, timeout, options))
+
+        return call
+
+    def get_state(self, try_to_connect: bool = False) -> Any:
+        return self.failover.observed().get_state(try_to_connect)
+
+    async def wait_for_state_change(self, last_observed_state: grpc.ChannelConnectivity) -> None:
+        await self.failover.observed().wait_for_state_change(last_observed_state)
+
+    async def channel_ready(self) -> None:
+        await self.failover.observed().channel_ready()
+
+    async def close(self, grace: float | None = None) -> None:
+        for channel in self.failover.close():
+            await channel.close(grace)
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+class _Transport:
+    def __init__(self, interceptors: Sequence[Any]) -> None:
+        self._interceptors = [*interceptors, *LAST_INTERCEPTORS]
+
+    def open(self, endpoint: Endpoint) -> grpc.aio.Channel:
+        self._loop = asyncio.get_event_loop()
+        target, options = endpoint.target, endpoint.options
+        if endpoint.credentials is None:
+            return grpc.aio.insecure_channel(target, options, interceptors=self._interceptors)
+        return grpc.aio.secure_channel(target, endpoint.credentials, options, interceptors=self._interceptors)
+
+    def is_disconnected(self, channel: grpc.aio.Channel) -> bool:
+        return channel.get_state() in (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.TRANSIENT_FAILURE)
+
+    def discard(self, channel: grpc.aio.Channel) -> None:
+        soon(self._loop, lambda: self._loop.create_task(channel.close()))
+
+    def closed_error(self) -> Exception:
+        return grpc.aio.UsageError("Channel is closed.")

@@ -1,0 +1,250 @@
+"""Keeps a client at one replica while that works, and moves it on when a call is UNAVAILABLE or the replica is silent.
+
+gRPC for Python takes no load-balancing policy, and does not say which address a call went to. So each chosen replica
+gets a gRPC channel of its own, a subchannel. This module serves both clients: it waits only in threads of its own.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import threading
+from collections.abc import Callable
+from typing import Any, Protocol
+
+import grpc
+import grpc.aio
+
+from safefile.certificates import Certificates
+from safefile.errors import SafefileError
+from safefile.probe import Probe, first_accepting
+from safefile.replicas import Endpoint, Replicas
+from safefile.silence import SILENT_SECONDS, SilenceDetector
+
+
+class Transport(Protocol):
+    """What differs between the channels of grpc and of grpc.aio. No method blocks."""
+
+    def open(self, endpoint: Endpoint) -> Any: ...
+
+    def is_disconnected(self, channel: Any) -> bool: ...
+
+    def discard(self, channel: Any) -> None: ...
+
+    def closed_error(self) -> Exception: ...
+
+
+@dataclasses.dataclass(eq=False)
+class Subchannel:
+    """A gRPC channel and its calls. When it no longer gets new calls, it closes after the last one."""
+
+    endpoint: Endpoint
+    address: str | None = None
+    """The replica, if it is one of several."""
+    channel: Any = None
+    silence: SilenceDetector | None = None
+    has_answered: bool = False
+    routes: set[Route] = dataclasses.field(default_factory=set)
+
+
+@dataclasses.dataclass(eq=False)
+class Route:
+    """Where one call goes. Any thread may run its callbacks."""
+
+    on_ready: Callable[[], object]
+    abort: Callable[[grpc.aio.AioRpcError], object]
+    subchannel: Subchannel | None = None
+
+    def heard(self) -> None:
+        if self.subchannel is not None:
+            self.subchannel.has_answered = True
+            if self.subchannel.silence is not None:
+                self.subchannel.silence.reset()
+
+
+class Failover:
+    """The subchannels of a client.
+
+    idle:      no current subchannel. `begin` leads to choosing, or to settled when there is nothing to choose.
+    choosing:  a thread probes the replicas, and calls wait. It leads to settled, or to idle when none accepts.
+    settled:   calls go to the current subchannel. UNAVAILABLE, silence or a closed connection lead to idle.
+    """
+
+    def __init__(self, replicas: Replicas, certificates: Certificates, transport: Transport) -> None:
+        self.count = 0
+        """How often the client has left one of several replicas."""
+        self._replicas = replicas
+        self._certificates = certificates
+        self._transport = transport
+        # Reentrant, because the garbage collector ends calls.
+        self._lock = threading.RLock()
+        self._current: Subchannel | None = None
+        self._observed: Subchannel | None = None
+        self._subchannels: set[Subchannel] = set()
+        self._waiting: set[Route] = set()
+        self._preferred: str | None = None
+        self._failed: list[str] = []
+        self._is_choosing = False
+        self._is_closed = False
+
+    @property
+    def replica_count(self) -> int:
+        return len(self._replicas.known)
+
+    def current(self) -> Subchannel | None:
+        """Where a call would go now. None when it would have to wait."""
+        with self._lock:
+            if self._is_closed:
+                raise self._transport.closed_error()
+            old = self._current
+            if old is None:
+                if not self._replicas.may_be_several:
+                    self._current = self._add([])
+            elif old.address and old.has_answered and self._transport.is_disconnected(old.channel):
+                # After a GOAWAY, even a call that cannot be repeated must find a replica that accepts it.
+                self._leave(old, has_failed=False)
+            elif old.endpoint.credentials is not self._certificates.current():
+                self._current = self._add([old.address] if old.address else [])
+                self._discard_if_unused(old)
+            return self._current
+
+    def begin(self, route: Route) -> bool:
+        """Gives a call its subchannel. After False, `on_ready` tells when it has one. Always call `end` later."""
+        with self._lock:
+            if current := self.current():
+                self._assign(route, current)
+                return True
+            if not self._is_choosing:
+                threading.Thread(target=self._choose, name="safefile-failover", daemon=True).start()
+                self._is_choosing = True
+            self._waiting.add(route)
+            return False
+
+    def channel_of(self, subchannel: Subchannel | None) -> Any:
+        """Opens the channel in the caller's thread, as grpc.aio requires."""
+        assert subchannel is not None
+        with self._lock:
+            if self._is_closed:
+                raise self._transport.closed_error()
+            if subchannel.channel is None:
+                subchannel.channel = self._transport.open(subchannel.endpoint)
+            return subchannel.channel
+
+    def observed(self) -> Any:
+        """A channel whose connectivity state tells whether any replica can be reached."""
+        with self._lock:
+            if self._observed is None:
+                self._observed = self._add([]) if self._replicas.may_be_several else self.current()
+            assert self._observed is not None
+            return self._observed.channel or self.channel_of(self._observed)
+
+    def report(self, route: Route, status: Any) -> None:
+        """Takes in how a call has ended. Calls that fail together cause one failover."""
+        code = status.code()
+        if code is not grpc.StatusCode.OK:
+            code = SafefileError.from_call(status).code
+        if code not in (grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED):
+            route.heard()
+        if code is grpc.StatusCode.UNAVAILABLE and route.subchannel is not None:
+            self._leave(route.subchannel, has_failed=True)
+
+    def end(self, route: Route) -> None:
+        with self._lock:
+            self._waiting.discard(route)
+            if route.subchannel is not None:
+                route.subchannel.routes.discard(route)
+                self._discard_if_unused(route.subchannel)
+
+    def close(self) -> list[Any]:
+        """Returns the channels that the caller must close."""
+        with self._lock:
+            self._is_closed = True
+            waiting, self._waiting = self._waiting, set()
+            subchannels, self._subchannels = self._subchannels, set()
+        for route in waiting:
+            route.abort(status_of(grpc.StatusCode.CANCELLED, "The client was closed."))
+        for each in subchannels:
+            if each.silence is not None:
+                each.silence.reset()
+        return [each.channel for each in subchannels if each.channel is not None]
+
+    def _choose(self) -> None:
+        addresses: list[str] = []
+        try:
+            found = self._replicas.ordered(self._preferred, self._failed)
+            if len(found) > 1:
+                chosen = first_accepting(found, lambda address: self._endpoint([address]))
+                addresses = [chosen] if chosen else found
+        finally:
+            self._settle(addresses)
+
+    def _settle(self, addresses: list[str]) -> None:
+        with self._lock:
+            self._is_choosing = False
+            waiting, self._waiting = self._waiting, set()
+            subchannel = self._add(addresses)
+            # When no replica has accepted, gRPC tries them all for the waiting calls, and reports why that fails.
+            self._current = subchannel if len(addresses) <= 1 else None
+            for route in waiting:
+                self._assign(route, subchannel)
+            self._discard_if_unused(subchannel)
+        for route in waiting:
+            route.on_ready()
+
+    def _endpoint(self, addresses: list[str]) -> Endpoint:
+        with self._lock:
+            return self._replicas.endpoint(addresses, self._certificates.current())
+
+    def _add(self, addresses: list[str]) -> Subchannel:
+        added = Subchannel(self._endpoint(addresses))
+        if len(addresses) == 1:
+            added.address = addresses[0]
+            added.silence = SilenceDetector(
+                lambda: bool(added.routes) and not self._is_closed,
+                lambda: Probe(self._endpoint(addresses)),
+                lambda: self._abandon(added),
+            )
+        self._subchannels.add(added)
+        return added
+
+    def _assign(self, route: Route, subchannel: Subchannel) -> None:
+        route.subchannel = subchannel
+        subchannel.routes.add(route)
+        if subchannel.silence is not None:
+            subchannel.silence.expect()
+
+    def _leave(self, old: Subchannel, *, has_failed: bool) -> None:
+        with self._lock:
+            if old is not self._current or not self._replicas.may_be_several:
+                return
+            self._current = None
+            self._preferred = None if has_failed else old.address
+            if old.address is not None:
+                self.count += 1
+                earlier = [each for each in self._failed if each != old.address and each in self._replicas.known]
+                self._failed = [*earlier, old.address]
+            self._discard_if_unused(old)
+
+    def _abandon(self, silent: Subchannel) -> None:
+        self._leave(silent, has_failed=True)
+        message = f"The replica at {silent.address} was silent for {SILENT_SECONDS:g} s."
+        for route in silent.routes.copy():
+            route.abort(status_of(grpc.StatusCode.UNAVAILABLE, message))
+            self.end(route)
+
+    def _discard_if_unused(self, subchannel: Subchannel) -> None:
+        if subchannel.routes or subchannel in (self._current, self._observed) or subchannel not in self._subchannels:
+            return
+        self._subchannels.discard(subchannel)
+        if subchannel.silence is not None:
+            subchannel.silence.reset()
+        if subchannel.channel is not None:
+            self._transport.discard(subchannel.channel)
+
+
+def status_of(code: grpc.StatusCode, message: str) -> grpc.aio.AioRpcError:
+    """A status that the client gives a call. No other grpc.RpcError with a status has a public constructor."""
+    return grpc.aio.AioRpcError(code, grpc.aio.Metadata(), grpc.aio.Metadata(), message)
+
+
+def no_replica_in_time() -> grpc.aio.AioRpcError:
+    return status_of(grpc.StatusCode.DEADLINE_EXCEEDED, "No replica accepted a connection before the deadline.")
