@@ -17,6 +17,7 @@ from driver.calls import lock_wishes
 from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
+from driver.tracing import tracing
 from driver.values import answer, message, messages
 from driver.verbs import CALLS, ITERATIONS
 from safefile import Client, HeldLock, Watch
@@ -150,6 +151,17 @@ class Driver:
                 self._begin(args)
                 held = self._held[handle] = self._client(name).locks.hold(wishes, **given)
                 return {"lockId": held.lock_id, "fencingToken": held.fencing_token}
+            case "within":
+                steps, (wishes, given) = args.needed("steps"), lock_wishes(args)
+                self._begin(args)
+                with self._client(name).locks.hold(wishes, **given):
+                    values = [self._value(step["verb"], name, Arguments(step.get("args", {}))) for step in steps]
+                return {"values": values}
+            case "sleep":
+                milliseconds = args.needed("ms")
+                args.finish()
+                time.sleep(milliseconds / 1000)
+                return {}
             case "held":
                 handle = (name, args.needed("handle"))
                 args.finish()
@@ -206,7 +218,8 @@ class Driver:
 
 
 if __name__ == "__main__":
-    Driver().run()
+    with tracing():
+        Driver().run()
     sys.stdout.flush()
     # Ends without waiting for threads that still wait for a server.
     os._exit(0)

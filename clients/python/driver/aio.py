@@ -18,6 +18,7 @@ from driver.calls import lock_wishes
 from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
+from driver.tracing import tracing
 from driver.values import answer, message, messages
 from driver.verbs import CALLS, ITERATIONS
 from safefile import aio
@@ -153,6 +154,17 @@ class Driver:
                 self._begin(args)
                 held = self._held[handle] = await self._client(name).locks.hold(wishes, **given)
                 return {"lockId": held.lock_id, "fencingToken": held.fencing_token}
+            case "within":
+                steps, (wishes, given) = args.needed("steps"), lock_wishes(args)
+                self._begin(args)
+                async with self._client(name).locks.hold(wishes, **given):
+                    values = [await self._value(step["verb"], name, Arguments(step.get("args", {}))) for step in steps]
+                return {"values": values}
+            case "sleep":
+                milliseconds = args.needed("ms")
+                args.finish()
+                await asyncio.sleep(milliseconds / 1000)
+                return {}
             case "held":
                 handle = (name, args.needed("handle"))
                 args.finish()
@@ -207,7 +219,8 @@ class Driver:
 
 
 async def main() -> None:
-    await Driver().run()
+    with tracing():
+        await Driver().run()
     sys.stdout.flush()
     # Ends without waiting for tasks that still wait for a server.
     os._exit(0)

@@ -53,6 +53,11 @@ def write(args: Arguments) -> Call:
     return Call(lambda client: client.write(path, content.data(), mode=mode, update_time=time, **options), _result)
 
 
+def update(args: Arguments) -> Call:
+    path, suffix, options = args.needed("path"), args.needed("suffix").encode(), args.many()
+    return Call(lambda client: client.update(path, lambda old: old + suffix, initial=b"", **options), lambda _: {})
+
+
 def append(args: Arguments) -> Call:
     path, content, mode, options = args.needed("path"), args.content(), args.take("mode"), args.change()
     return Call(
@@ -189,6 +194,7 @@ CALLS: dict[str, Callable[[Arguments], Call]] = {
     "read": read,
     "readRevision": read_revision,
     "write": write,
+    "update": update,
     "append": append,
     "patch": patch,
     "setAttributes": set_attributes,

@@ -18,6 +18,7 @@ from safefile.errors import (
     SafefileError,
 )
 from safefile.follow import Watch
+from safefile.health import Health
 from safefile.held_lock import HeldLock
 from safefile.locks import Locks
 from safefile.options import (
@@ -44,7 +45,7 @@ from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
 from safefile.tree_transaction import TREE_PATHS_MAX, TreeTransaction
 from safefile.update_state import Updated
-from safefile.v1.common_pb2 import FileInfo, MutationResult, Point, Revision
+from safefile.v1.common_pb2 import FileInfo, Incident, MutationResult, Point, Revision
 from safefile.v1.file_ops_service_pb2 import FileEdit
 from safefile.v1.lock_service_pb2 import LockTarget
 from safefile.v1.recovery_service_pb2 import RetentionPolicy, UndoSelector
@@ -66,8 +67,10 @@ __all__ = [
     "FieldViolation",
     "FileEdit",
     "FileInfo",
+    "Health",
     "HeldLock",
     "ImportOptions",
+    "Incident",
     "LockOptions",
     "LockTarget",
     "Locks",

@@ -4,12 +4,14 @@
 from __future__ import annotations
 
 import datetime
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
-from typing import Self, TypeVar, Unpack
+from typing import Any, Self, TypeVar, Unpack
 
 import grpc
 from google.protobuf.timestamp_pb2 import Timestamp
+from google.protobuf.wrappers_pb2 import StringValue
 
 from safefile import requests
 from safefile.access import Access, File, Token
@@ -17,10 +19,12 @@ from safefile.cancellation import Cancellation
 from safefile.captures import Captures
 from safefile.changes import Changes
 from safefile.connection import Connection, Incoming, metadata
-from safefile.content import Data
+from safefile.content import Data, data_of
 from safefile.environment import options_of
+from safefile.errors import SafefileError
 from safefile.files import open_file
 from safefile.follow import Watch
+from safefile.health import HEALTH_NAMES, Health, check_method, is_serving
 from safefile.keywords import checks_keywords
 from safefile.locks import Locks
 from safefile.options import CallOptions, ChangeOptions, ClientOptions, TransactionOptions, for_tree, plan_of
@@ -31,7 +35,7 @@ from safefile.settings import PAGE_SIZE, Settings
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
 from safefile.updates import Updates
-from safefile.v1.common_pb2 import FileInfo, MutationResult
+from safefile.v1.common_pb2 import FileInfo, Incident, MutationResult
 from safefile.v1.file_ops_service_pb2 import (
     AppendFileResponse,
     ExecuteTransactionResponse,
@@ -43,6 +47,7 @@ from safefile.v1.file_ops_service_pb2 import (
     WatchFilesRequest,
     WatchFilesResponse,
 )
+from safefile.v1.recovery_service_pb2 import CloseIncidentRequest, ListIncidentsRequest
 
 A = TypeVar("A")
 Q = TypeVar("Q")
@@ -76,8 +81,11 @@ class Client(Updates):
         timeout: float = 30.0,
         idle_timeout: float = 60.0,
         retry: RetryPolicy | None = None,
+        interceptors: Iterable[Any] = (),
+        channel_options: Iterable[tuple[str, Any]] = (),
     ) -> None:
-        """`address` is host:port, or several: the first that answers is used, and the next when it is gone.
+        """`address` is host:port, or several, or a name with an IP address for each replica. The client stays with the
+        first replica that answers, and moves on when that is UNAVAILABLE or silent.
 
         `ca`, `certificate`, `key` (names of PEM files) and `server_name` turn on TLS, and so do `credentials` of gRPC.
         Renewed files are used without a restart. `server_name` is the name that the certificates of all replicas share.
@@ -90,9 +98,14 @@ class Client(Updates):
         `timeout` is how long a call may take, repeats included; time given to wait for a lock is added. With
         the default, a move and a recursive remove get an hour.
         `idle_timeout` is how long a stream of content may stand still. `volume` is that of all calls.
+
+        `interceptors` are client interceptors of `grpc`; they see each attempt of a call. `channel_options` are
+        gRPC's pairs of name and value, and win over the client's own. Both apply at every replica.
         """
         access = Access(credentials, ca, certificate, key, server_name, token)
-        settings = Settings(volume, timeout, idle_timeout, retry or RetryPolicy())
+        settings = Settings(
+            volume, timeout, idle_timeout, retry or RetryPolicy(), tuple(interceptors), tuple(channel_options)
+        )
         super().__init__(settings, Connection(address, access, settings))
         self.locks = Locks(self._connection)
         """Client locks, which last over several calls."""
@@ -137,6 +150,40 @@ class Client(Updates):
         """
         return self._connection.unary(method, request, plan_of(self._settings, options))
 
+    def health(self, **options: Unpack[CallOptions]) -> Health:
+        """Asks the present replica what it can do."""
+        end = time.monotonic() + plan_of(self._settings, options).timeout
+        while True:
+            failovers = self._connection.failover.count
+            found = [self._check(name, end, options.get("cancel")) for name in HEALTH_NAMES]
+            # All answers must come from one replica.
+            if failovers == self._connection.failover.count:
+                return Health(*found)
+
+    def _check(self, name: str, end: float, cancel: Cancellation | None) -> bool | None:
+        method, left = check_method(self.channel), end - time.monotonic()
+        try:
+            return is_serving(self.call(method, StringValue(value=name), timeout=left, cancel=cancel))
+        except SafefileError as error:
+            if error.code is not grpc.StatusCode.NOT_FOUND:
+                raise
+            return None
+
+    def incidents(
+        self, *, unresolved_only: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+    ) -> Iterator[Incident]:
+        """Yields the incidents (what went wrong, and what became of it), newest first, over all pages."""
+        request = ListIncidentsRequest(
+            volume=self._volume(options), unresolved_only=unresolved_only, page_size=page_size
+        )
+        for page in self._connection.pages(self._recovery.ListIncidents, request, options):
+            yield from page.incidents
+
+    def close_incident(self, incident_id: str, **options: Unpack[CallOptions]) -> Incident:
+        """Closes an alarm, and deletes the snapshots that it has kept."""
+        request = CloseIncidentRequest(volume=self._volume(options), incident_id=incident_id)
+        return self._ask(self._recovery.CloseIncident, request, options).incident
+
     def stat(self, path: StrPath, **options: Unpack[CallOptions]) -> FileInfo:
         """Describes the file or directory at a path; "" is the root."""
         request = StatFileRequest(volume=self._volume(options), path=path_of(path))
@@ -165,10 +212,13 @@ class Client(Updates):
             yield from page.files
 
     def append(
-        self, path: StrPath, data: Data, *, mode: int | None = None, **options: Unpack[ChangeOptions]
+        self, path: StrPath, data: Data | str, *, mode: int | None = None, **options: Unpack[ChangeOptions]
     ) -> AppendFileResponse:
-        """Adds 1 byte to 1 MiB at the end of a file, which is created if missing. The answer has their offset."""
-        request = requests.append(self._volume(options), path, data, mode, options)
+        """Adds 1 byte to 1 MiB at the end of a file, which is created if missing. The answer has their offset.
+
+        Text is written as UTF-8.
+        """
+        request = requests.append(self._volume(options), path, data_of(data), mode, options)
         return self._connection.change(self._files.AppendFile, request, options)
 
     def patch(

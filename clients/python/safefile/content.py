@@ -22,6 +22,11 @@ CHUNK_BYTES = 256 * 1024
 OFFSET_MAX = 2**53 - 1
 
 
+def data_of(content: Data | str) -> Data:
+    """Encodes text as UTF-8."""
+    return content.encode() if isinstance(content, str) else content
+
+
 def crc32c(data: bytes) -> int:
     """CRC-32C (Castagnoli)."""
     return int(google_crc32c.value(data))

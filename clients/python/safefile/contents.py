@@ -13,7 +13,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile import requests
 from safefile.connection import metadata
-from safefile.content import Data
+from safefile.content import Data, data_of
 from safefile.download import Download
 from safefile.keywords import checks_keywords
 from safefile.options import CallOptions, ChangeOptions, plan_of
@@ -62,13 +62,17 @@ class Contents(Trees):
     def write(
         self,
         path: StrPath,
-        data: Data,
+        data: Data | str,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
         **options: Unpack[ChangeOptions],
     ) -> MutationResult:
-        """Creates or replaces a file. More than 1 MiB is sent as an upload. `update_time` is its modification time."""
+        """Creates or replaces a file. Text is written as UTF-8. More than 1 MiB is sent as an upload.
+
+        `update_time` is the file's modification time.
+        """
+        data = data_of(data)
         if len(data) > requests.DATA_BYTES_MAX:
             return self.upload(path, data, mode=mode, update_time=update_time, **options)
         request = requests.write(self._volume(options), path, data, mode, update_time, options)

@@ -29,6 +29,8 @@ class Source:
 
     def __init__(self, given: UploadSource, *, is_steady: bool = False) -> None:
         """`is_steady`: a path that is opened again must hold the same file, because its pieces will be joined."""
+        if isinstance(given, str):
+            raise TypeError("a str may be text or a file's name: give bytes or a pathlib.Path, or use write for text")
         self._is_steady = is_steady
         self._stamp: tuple[int, int, int] | None = None
         self._given = given

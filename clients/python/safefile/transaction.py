@@ -9,7 +9,7 @@ from typing import Self
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
-from safefile.content import Data
+from safefile.content import Data, data_of
 from safefile.options import condition_of
 from safefile.path import StrPath, path_of
 from safefile.v1.common_pb2 import Precondition
@@ -52,15 +52,15 @@ class Transaction:
     def write(
         self,
         path: StrPath,
-        data: Data,
+        data: Data | str,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
         etag: str | None = None,
         if_revision: int | None = None,
     ) -> Self:
-        """Creates or replaces a file."""
-        content = bytes(data)
+        """Creates or replaces a file. Text is written as UTF-8."""
+        content = bytes(data_of(data))
         write = TransactionWrite(
             data=content,
             mode=mode,
@@ -69,10 +69,14 @@ class Transaction:
         )
         return self._add(TransactionOperation(path=path_of(path), write=write), etag, if_revision)
 
-    def append(self, path: StrPath, data: Data, *, etag: str | None = None, if_revision: int | None = None) -> Self:
-        """Adds bytes at the end of a file, and creates the file when it is missing."""
+    def append(
+        self, path: StrPath, data: Data | str, *, etag: str | None = None, if_revision: int | None = None
+    ) -> Self:
+        """Adds bytes, or text as UTF-8, at the end of a file, and creates the file when it is missing."""
         return self._add(
-            TransactionOperation(path=path_of(path), append=TransactionAppend(data=bytes(data))), etag, if_revision
+            TransactionOperation(path=path_of(path), append=TransactionAppend(data=bytes(data_of(data)))),
+            etag,
+            if_revision,
         )
 
     def patch(

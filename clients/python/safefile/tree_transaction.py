@@ -58,7 +58,7 @@ class TreeTransaction:
     def write(
         self,
         path: StrPath,
-        content: UploadSource,
+        content: UploadSource | str,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -67,12 +67,14 @@ class TreeTransaction:
         replace_type: bool = False,
         **condition: Unpack[Condition],
     ) -> Self:
-        """Creates or replaces a file, from any source of an upload that can be read again.
+        """Creates or replaces a file, from text as UTF-8, or from any source of an upload that can be read again.
 
         With `size_bytes` and `sha256` the content is read only to send it. Otherwise it is read once more, before.
         """
         if (size_bytes is None) != (sha256 is None):
             raise ValueError("give both size_bytes and sha256, or neither")
+        if isinstance(content, str):
+            content = content.encode()
         write = TreeWrite(
             size_bytes=size_bytes or 0, sha256=sha256 or b"", mode=mode, update_time=_time_of(update_time)
         )
