@@ -14,21 +14,23 @@ import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
-import java.util.Collections;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Makes several host:port one target for gRPC, which tries them in order: `safefile:///10.0.0.1:7420,10.0.0.2:7420`.
+ * Makes several host:port one target for gRPC: `safefile:///10.0.0.1:7420,10.0.0.2:7420`.
  */
 final class AddressList extends NameResolverProvider {
     private static final String SCHEME = "safefile";
     private static final String DNS = "dns:///";
     private static final int PORT_MAX = 65_535;
 
-    /** How many addresses a channel moves from the front of the list to its end. */
-    static final NameResolver.Args.Key<AtomicInteger> SKIPPED = NameResolver.Args.Key.create("skipped addresses");
+    static final NameResolver.Args.Key<Lookup> LOOKUP = NameResolver.Args.Key.create("safefile-lookup");
+
+    /** Finds the IP addresses of a host. A test replaces DNS by it. */
+    interface Lookup {
+        InetAddress[] addressesOf(String host) throws UnknownHostException;
+    }
 
     /** The addresses as one target. A single dns:///host:port is left to gRPC. */
     static String target(List<String> addresses) {
@@ -102,6 +104,7 @@ final class AddressList extends NameResolverProvider {
         private final List<String> addresses;
         private final Args args;
         private Listener2 listener;
+        private boolean isResolving;
 
         Resolver(List<String> addresses, Args args) {
             this.addresses = addresses;
@@ -119,14 +122,19 @@ final class AddressList extends NameResolverProvider {
             refresh();
         }
 
-        /** Looks up the host names again. gRPC calls this when no address answers. */
+        /** Looks up the host names again. It is called at each failover, and when no address answers. */
         @Override
         public void refresh() {
+            if (isResolving) return;
+            isResolving = true;
             Runnable look = () -> {
                 StatusOr<List<EquivalentAddressGroup>> found = look();
                 ResolutionResult result =
                         ResolutionResult.newBuilder().setAddressesOrError(found).build();
-                args.getSynchronizationContext().execute(() -> listener.onResult2(result));
+                args.getSynchronizationContext().execute(() -> {
+                    isResolving = false;
+                    listener.onResult2(result);
+                });
             };
             if (args.getOffloadExecutor() == null) look.run();
             else args.getOffloadExecutor().execute(look);
@@ -142,14 +150,13 @@ final class AddressList extends NameResolverProvider {
             for (String address : addresses) {
                 InetSocketAddress named = parse(address);
                 try {
-                    for (InetAddress host : InetAddress.getAllByName(named.getHostString())) {
+                    for (InetAddress host : args.getArg(LOOKUP).addressesOf(named.getHostString())) {
                         groups.add(new EquivalentAddressGroup(new InetSocketAddress(host, named.getPort())));
                     }
                 } catch (UnknownHostException unknown) {
                     failure = unknown;
                 }
             }
-            Collections.rotate(groups, -args.getArg(SKIPPED).get());
             if (!groups.isEmpty()) return StatusOr.fromValue(groups);
             return StatusOr.fromStatus(Status.UNAVAILABLE
                     .withDescription("Name resolution failed: " + failure.getMessage())

@@ -1,9 +1,13 @@
 package dev.safefile.client;
 
 import io.grpc.ChannelCredentials;
+import io.grpc.ClientInterceptor;
+import io.grpc.ManagedChannelBuilder;
+import java.net.InetAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** How to reach the service, and the defaults of all calls. */
@@ -28,12 +32,14 @@ public final class ClientOptions {
     int receiveBytes = 4 * 1024 * 1024;
     int chunkBytes = 256 * 1024;
     Clock clock = new Clock();
+    AddressList.Lookup lookup = InetAddress::getAllByName;
+    Consumer<ManagedChannelBuilder<?>> channel = builder -> {};
 
     ClientOptions() {}
 
     /**
-     * One or several host:port. The client uses the first that answers, and the next one when that is gone. One
-     * dns:///host:port, whose name has an address for each replica, does the same.
+     * One or several host:port. The client uses the first that answers, and the next one when that is UNAVAILABLE or
+     * silent. One name with an address for each replica does the same, with or without dns:///.
      */
     public ClientOptions addresses(List<String> hostsAndPorts) {
         addresses = List.copyOf(hostsAndPorts);
@@ -107,6 +113,21 @@ public final class ClientOptions {
     /** The volume of all calls. Default: the replica's only volume. */
     public ClientOptions volume(String name) {
         volume = name;
+        return this;
+    }
+
+    /** Adds interceptors, which see each attempt of each call. As in gRPC, the last one runs first. */
+    public ClientOptions interceptors(ClientInterceptor... interceptors) {
+        List<ClientInterceptor> added = List.of(interceptors);
+        return channel(builder -> builder.intercept(added));
+    }
+
+    /**
+     * Sets options of the gRPC channel, after the client's own. gRPC's retries stay off, and the default load-balancing
+     * policy stays the client's, which makes the failover.
+     */
+    public ClientOptions channel(Consumer<ManagedChannelBuilder<?>> configure) {
+        channel = channel.andThen(configure);
         return this;
     }
 

@@ -2,8 +2,12 @@ package dev.safefile.client;
 
 import io.grpc.CallOptions;
 import io.grpc.Channel;
+import io.grpc.ChannelCredentials;
 import io.grpc.ConnectivityState;
 import io.grpc.Context;
+import io.grpc.EquivalentAddressGroup;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.LoadBalancerRegistry;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.NameResolverRegistry;
@@ -18,7 +22,7 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /**
@@ -32,7 +36,7 @@ final class Connection implements AutoCloseable {
     private static final int KEEPALIVE_SECONDS = 30;
 
     private static final int KEEPALIVE_ANSWER_SECONDS_MAX = 15;
-    /** After this time without a connection, the next address is tried. */
+    /** After this time without a connection, an address has failed. */
     private static final int CONNECT_MS_MAX = 5_000;
 
     /** How long the channel may try without becoming ready. gRPC has no limit for a server that accepts and is silent. */
@@ -40,16 +44,18 @@ final class Connection implements AutoCloseable {
 
     static {
         NameResolverRegistry.getDefaultRegistry().register(new AddressList());
+        LoadBalancerRegistry.getDefaultRegistry().register(new ReplicaBalancer.Provider());
     }
 
     final OwnLocks locks = new OwnLocks();
+    final Failover failover;
 
     private final ManagedChannel channel;
+    private final ChannelCredentials credentials;
     private final RetryPolicy retry;
     private final boolean renewsToken;
     private final Runnable onRefused;
     private final ScheduledExecutorService reconnecting;
-    private final AtomicInteger skipped = new AtomicInteger();
     private long reconnectNanos;
     /** Set while the channel tries to connect. */
     private ScheduledFuture<?> readyTimer;
@@ -58,43 +64,58 @@ final class Connection implements AutoCloseable {
         retry = options.retry;
         renewsToken = options.renewsToken;
         onRefused = options.onRefused;
-        channel = builder(options)
-                .setNameResolverArg(AddressList.SKIPPED, skipped)
-                .intercept(new TraceContext())
+        String target = AddressList.target(options.addresses);
+        CertificateFiles files = certificateFiles(options);
+        credentials = files == null ? otherCredentials(options) : files.credentials();
+        reconnecting = options.clock.timer("safefile-reconnect");
+        failover = new Failover(reconnecting, this::channelTo);
+        NettyChannelBuilder builder = NettyChannelBuilder.forTarget(target, credentials);
+        if (files != null) builder.intercept(files);
+        if (options.serverName != null) builder.overrideAuthority(options.serverName);
+        if (options.token != null) builder.intercept(new Token(options.token));
+        builder.setNameResolverArg(AddressList.LOOKUP, options.lookup)
+                .setNameResolverArg(ReplicaBalancer.FAILOVER, failover)
+                .intercept(failover, new TraceContext())
                 .maxInboundMessageSize(MESSAGE_BYTES_MAX)
                 .flowControlWindow(options.receiveBytes)
                 .keepAliveTime(KEEPALIVE_SECONDS, TimeUnit.SECONDS)
                 .keepAliveTimeout(KEEPALIVE_ANSWER_SECONDS_MAX, TimeUnit.SECONDS)
-                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MS_MAX)
+                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MS_MAX);
+        options.channel.accept(builder);
+        channel = builder.defaultLoadBalancingPolicy(ReplicaBalancer.POLICY)
                 // Repeats are made in Retry, which knows request ids and outcomes.
                 .disableRetry()
                 .disableServiceConfigLookUp()
                 .build();
-        reconnecting = options.clock.timer("safefile-reconnect");
         watchState();
     }
 
-    /** A channel with the certificates and tokens of the options. Throws when they cannot be used. */
-    private static NettyChannelBuilder builder(ClientOptions options) {
-        String target = AddressList.target(options.addresses);
+    /** Null when the options do not ask for TLS by files. Throws when the files cannot be used. */
+    private static CertificateFiles certificateFiles(ClientOptions options) {
         boolean hasFiles = options.ca != null || options.certificate != null;
         if (hasFiles && options.credentials != null) {
             throw new IllegalArgumentException("give credentials, or the files ca and certificate, not both");
         }
-        NettyChannelBuilder builder;
-        if (options.credentials != null) {
-            builder = NettyChannelBuilder.forTarget(target, options.credentials);
-        } else if (hasFiles || options.serverName != null) {
-            CertificateFiles files = new CertificateFiles(options.ca, options.certificate, options.key);
-            builder = NettyChannelBuilder.forTarget(target, files.credentials()).intercept(files);
-        } else if (options.token == null || AddressList.isLocal(options.addresses)) {
-            builder = NettyChannelBuilder.forTarget(target).usePlaintext();
-        } else {
-            throw new IllegalArgumentException("a token would travel to " + String.join(", ", options.addresses)
-                    + " as plain text, so nothing was sent: give ca or serverName");
-        }
-        if (options.serverName != null) builder.overrideAuthority(options.serverName);
-        return options.token == null ? builder : builder.intercept(new Token(options.token));
+        boolean isWanted = options.credentials == null && (hasFiles || options.serverName != null);
+        return isWanted ? new CertificateFiles(options.ca, options.certificate, options.key) : null;
+    }
+
+    private static ChannelCredentials otherCredentials(ClientOptions options) {
+        if (options.credentials != null) return options.credentials;
+        if (options.token == null || AddressList.isLocal(options.addresses)) return InsecureChannelCredentials.create();
+        throw new IllegalArgumentException("a token would travel to " + String.join(", ", options.addresses)
+                + " as plain text, so nothing was sent: give ca or serverName");
+    }
+
+    /**
+     * A separate connection for a health check, which must not queue behind an upload. An out-of-band channel of gRPC
+     * does not fit: its shutdown closes the transport factory that it shares with the main channel.
+     */
+    private ManagedChannel channelTo(EquivalentAddressGroup replica) {
+        return NettyChannelBuilder.forAddress(replica.getAddresses().get(0), credentials.withoutBearerTokens())
+                .overrideAuthority(channel.authority())
+                .disableRetry()
+                .build();
     }
 
     /** The channel for generated stubs. */
@@ -104,6 +125,7 @@ final class Connection implements AutoCloseable {
 
     Retry retry() {
         return new Retry(retry, channel::resetConnectBackoff)
+                .following(failover)
                 .renewingToken(renewsToken)
                 .onRefused(onRefused);
     }
@@ -138,7 +160,8 @@ final class Connection implements AutoCloseable {
         }
     }
 
-    private <Q, A> A once(MethodDescriptor<Q, A> method, Q request, Deadline end, String requestId) {
+    /** One attempt of `unary`. */
+    <Q, A> A once(MethodDescriptor<Q, A> method, Q request, Deadline end, String requestId) {
         if (Failures.isCancelled()) throw Failures.cancelledBefore(requestId);
         Sent sent = new Sent();
         CallOptions options = CallOptions.DEFAULT
@@ -156,8 +179,10 @@ final class Connection implements AutoCloseable {
         Sent sent = new Sent();
         var requests = new CountingMarshaller<>(method.getRequestMarshaller());
         var counted = method.toBuilder(requests, method.getResponseMarshaller()).build();
-        return new MessageCall<>(
-                channel.newCall(counted, options.withStreamTracerFactory(sent)), sent, requests, prefetched);
+        var replica = new AtomicReference<EquivalentAddressGroup>();
+        var call =
+                channel.newCall(counted, options.withStreamTracerFactory(sent).withOption(Failover.REPLICA, replica));
+        return new MessageCall<>(call, sent, requests, prefetched, () -> failover.leave(replica.get()));
     }
 
     /** Opens a stream that can resume after a message. `idleMax` is null unless it has heartbeats. */
@@ -188,6 +213,7 @@ final class Connection implements AutoCloseable {
     public void close() {
         channel.shutdown();
         reconnecting.shutdownNow();
+        failover.close();
     }
 
     /**
@@ -204,7 +230,6 @@ final class Connection implements AutoCloseable {
     }
 
     private void timeConnecting(ConnectivityState state) {
-        if (state == ConnectivityState.READY) skipped.set(0);
         if (state == ConnectivityState.READY || state == ConnectivityState.IDLE) {
             if (readyTimer != null) readyTimer.cancel(false);
             readyTimer = null;
@@ -213,17 +238,16 @@ final class Connection implements AutoCloseable {
 
     private void startReadyTimer() {
         try {
-            readyTimer = reconnecting.schedule(this::skipAddress, READY_MS_MAX, TimeUnit.MILLISECONDS);
+            readyTimer = reconnecting.schedule(this::connectAnew, READY_MS_MAX, TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException closed) {
             // The client was closed, so the connection is not needed.
         }
     }
 
-    /** Begins again at the next address. The kernel accepts connections for a replica that is frozen. */
-    private synchronized void skipAddress() {
+    /** Drops the incomplete connections. The kernel accepts connections for a replica that is frozen. */
+    private synchronized void connectAnew() {
         if (readyTimer == null) return;
         startReadyTimer();
-        skipped.incrementAndGet();
         channel.enterIdle();
     }
 

@@ -26,7 +26,11 @@ final class ErrorDetails {
 
     // How gRPC reports the answers of a proxy.
     private static final Pattern TOO_LARGE = Pattern.compile("HTTP status code 413\\b");
-    private static final Pattern STREAM_BROKE = Pattern.compile("RST_STREAM.*error code: (NO|PROTOCOL|INTERNAL)_ERROR");
+    /** How gRPC reports a stream that the peer has reset, or that has lost a race with the end of its connection. */
+    private static final Pattern STREAM_BROKE =
+            Pattern.compile("(RST_STREAM|GOAWAY).*error code: ((NO|PROTOCOL|INTERNAL)_ERROR|CANCEL|STREAM_CLOSED)"
+                    + "|^http2 exception: .*(GOAWAY|Stream closed)"
+                    + "|^unknown stream for connection|^Received unexpected EOS on");
 
     private ErrorDetails() {}
 

@@ -1,5 +1,6 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.ErrorReason;
 import io.grpc.Context;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -23,20 +24,19 @@ final class Failures {
         SafefileException found = ErrorDetails.of(status, trailers);
         boolean ours = status.getCode() == Status.Code.CANCELLED
                 && (Thread.currentThread().isInterrupted() || Context.current().isCancelled());
-        if (!ours) return found;
-        return new SafefileException(Status.Code.CANCELLED, CANCELLED, SafefileException.Facts.NONE, status.getCause());
+        if (!ours && !isLoss(status.getCause())) return found;
+        return cancellation(status.getCause());
     }
 
     /**
      * The error of a change. Where the service gave no outcome, a change that was never sent, that the server does not
-     * know, or whose caller it does not know, is NOT_COMMITTED; any other gets the outcome `unanswered`. `requestId` is null for a call that changes
-     * nothing.
+     * know, or whose caller it does not know, is NOT_COMMITTED; any other gets the outcome `unanswered`. `requestId` is
+     * null for a call that changes nothing.
      */
     static SafefileException of(Status status, Metadata trailers, String requestId, boolean sent, Outcome unanswered) {
         SafefileException found = of(status, trailers);
         if (requestId == null) return found;
-        boolean said = found.reason().isPresent()
-                && !OUTCOME_OPEN.contains(found.reason().get());
+        boolean said = isAnswer(found) && !OUTCOME_OPEN.contains(found.reason().get());
         boolean unknown =
                 status.getCode() == Status.Code.UNIMPLEMENTED || status.getCode() == Status.Code.UNAUTHENTICATED;
         boolean refused = said || !sent || unknown;
@@ -47,19 +47,43 @@ final class Failures {
     /** The error of a change that the caller cancelled before anything was sent. */
     static SafefileException cancelledBefore(String requestId) {
         Throwable cause = Context.current().cancellationCause();
-        SafefileException error =
-                new SafefileException(Status.Code.CANCELLED, CANCELLED, SafefileException.Facts.NONE, cause);
+        SafefileException error = cancellation(cause);
         return requestId == null ? error : error.with(Outcome.NOT_COMMITTED, Map.of("request_id", requestId));
     }
 
     /** The error of a call that the caller cancelled in the pause after `last`, whose outcome still holds. */
     static SafefileException cancelled(SafefileException last, Throwable cause) {
         if (cause != null) last.addSuppressed(cause);
-        SafefileException error =
-                new SafefileException(Status.Code.CANCELLED, CANCELLED, SafefileException.Facts.NONE, last);
+        SafefileException error = cancellation(isLoss(cause) ? cause : last);
         return error.with(
                 last.outcome().orElse(null),
                 last.requestId().map(id -> Map.of("request_id", id)).orElse(Map.of()));
+    }
+
+    /** CANCELLED, or LOCK_LOST when the loss of a lock has cancelled the call's context. */
+    private static SafefileException cancellation(Throwable cause) {
+        if (isLoss(cause))
+            return ((SafefileException) cause).with(null, Map.of()).causedBy(cause);
+        return new SafefileException(Status.Code.CANCELLED, CANCELLED, SafefileException.Facts.NONE, cause);
+    }
+
+    /** Whether the service gave the reason for this call. A call that a lost lock has cancelled may have committed. */
+    static boolean isAnswer(SafefileException failure) {
+        return failure.reason().isPresent() && !isLoss(failure.getCause());
+    }
+
+    static boolean isLoss(Throwable failure) {
+        return failure instanceof SafefileException said && said.is(ErrorReason.ERROR_REASON_LOCK_LOST);
+    }
+
+    /** The error of a lock that the client itself finds lost. `cause` is the last failed renewal, or null. */
+    static SafefileException lockLost(String lockId, String problem, Throwable cause) {
+        String message = "The lock " + lockId + " " + problem + ", so another program may hold it. "
+                + "Acquire a new lock, and read the files again."
+                + (cause == null ? "" : " The last renewal failed: " + cause.getMessage());
+        var facts = new SafefileException.Facts(
+                "LOCK_LOST", null, Map.of("lock_id", lockId), List.of(), List.of(), null, null);
+        return new SafefileException(Status.Code.ABORTED, message, facts, cause);
     }
 
     static SafefileException own(Status.Code code, String message, Map<String, String> metadata, Outcome outcome) {

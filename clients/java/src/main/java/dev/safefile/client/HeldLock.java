@@ -1,37 +1,49 @@
 package dev.safefile.client;
 
-import dev.safefile.v1.ErrorReason;
 import dev.safefile.v1.Lock;
 import io.grpc.Context;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 
 /**
  * A client lock that a thread renews until it is closed, which releases it.
  *
- * <p>Until then, a change that would otherwise wait for the lock uses it, if it is made by the thread that called
- * `hold` or in {@link #context}. So does a restore, an import or a tree job whose path the lock covers; such a job
- * fails if the lock ends first. A shared lock is never used. A thread of a pool must close the lock before it takes
- * another task.
+ * <p>The lock fences each change, whatever its path, that is made through its client by the thread that called `hold`,
+ * by the {@link AsyncClient} calls of that thread, or in {@link #context}: after its loss they fail with LOCK_LOST. It
+ * fences the start of a job, too. A thread of a pool must close the lock before it takes another task.
  */
 public final class HeldLock implements AutoCloseable {
     /** The pause after a failed renewal. Renewals are repeated until the lock expires. */
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
+    /** The least limit of one attempt to renew. A silent replica behind a proxy must not use up the lock's time. */
+    private static final long ATTEMPT_NANOS = TimeUnit.SECONDS.toNanos(5);
+    /** Orders the opening and closing of all held locks. */
+    private static final AtomicLong SEQUENCE = new AtomicLong();
+
+    final long openSequence = SEQUENCE.incrementAndGet();
+    final String session;
 
     private final Locks locks;
     private final Clock clock;
     private final Lock lock;
     private final Duration ttl;
+    private final long fencingToken;
     private final Context.CancellableContext context = LockScopes.carrying(this).withCancellation();
     private final CountDownLatch ending = new CountDownLatch(1);
     private final Thread renewing;
     private volatile long endNanos;
     private volatile RuntimeException loss;
+    private volatile RuntimeException renewalFailure;
+    private volatile long closeSequence = Long.MAX_VALUE;
 
     /** `askedNanos` is when the last renewal was requested. The lock lasts for at least `ttl` from then on. */
-    HeldLock(Locks locks, Clock clock, Lock lock, Duration ttl, long askedNanos) {
+    HeldLock(Locks locks, Clock clock, Lock lock, Duration ttl, long askedNanos, String session, long fencingToken) {
+        this.session = session;
+        this.fencingToken = fencingToken;
         this.locks = locks;
         this.clock = clock;
         this.lock = lock;
@@ -53,14 +65,16 @@ public final class HeldLock implements AutoCloseable {
         return lock.getLockId();
     }
 
-    /** The fencing token of the first path. It rises with every exclusive holder. */
+    /** The fencing token of the first exclusive path that was named. It rises with every exclusive holder. */
     public long fencingToken() {
-        return lock.getTargetsCount() == 0 ? 0 : lock.getTargets(0).getFencingToken();
+        return fencingToken;
     }
 
-    /** Why the lock is lost, or may be: LOCK_LOST, or why it could not be renewed in time. Empty while it is held. */
+    /** A SafefileException with LOCK_LOST when the lock is lost, or may be. Empty while it is held. */
     public Optional<RuntimeException> loss() {
-        if (loss == null && clock.nanos() - endNanos >= 0) lose(null);
+        if (loss == null && clock.nanos() - endNanos >= 0) {
+            lose(Failures.lockLost(lockId(), "ran out before it was renewed", renewalFailure));
+        }
         return Optional.ofNullable(loss);
     }
 
@@ -72,8 +86,8 @@ public final class HeldLock implements AutoCloseable {
     }
 
     /**
-     * A context that gives the lock to any thread, as by `context().run(…)`. It is cancelled when the lock is lost, and
-     * calls in it then end with CANCELLED.
+     * A context that gives the lock to any thread, as by `context().run(…)`. It is cancelled when the lock ends. Calls
+     * in it then fail with LOCK_LOST, or with CANCELLED after an orderly release.
      */
     public Context context() {
         return context;
@@ -81,24 +95,34 @@ public final class HeldLock implements AutoCloseable {
 
     /** Releases the lock. Returns false when it had ended before. */
     public boolean release() {
-        if (ending.getCount() == 0) return false;
-        // The last check of the clock. After the release the lock may expire without being lost.
-        loss();
+        return release(options -> {});
+    }
+
+    boolean release(Consumer<CallOptions> options) {
+        synchronized (this) {
+            // The last check of the clock. After the release the lock may expire without being lost.
+            loss();
+            if (isClosed()) return false;
+            closeSequence = SEQUENCE.incrementAndGet();
+            ending.countDown();
+        }
         // Works even if the thread was interrupted or its context cancelled.
         boolean interrupted = Thread.interrupted();
         Context before = Context.ROOT.attach();
         try {
-            ending.countDown();
             LockScopes.prune();
             renewing.interrupt();
             renewing.join();
-            return locks.release(lockId());
+            boolean wasHeld = locks.sendRelease(lockId(), options);
+            if (!wasHeld && loss == null) loss = Failures.lockLost(lockId(), "had ended before its release", null);
+            return wasHeld;
         } catch (InterruptedException interrupt) {
             interrupted = true;
             return false;
         } finally {
             Context.ROOT.detach(before);
-            context.cancel(null);
+            locks.forget(this);
+            context.cancel(loss);
             if (interrupted) Thread.currentThread().interrupt();
         }
     }
@@ -113,7 +137,17 @@ public final class HeldLock implements AutoCloseable {
         }
     }
 
+    /** Whether the lock was released in order. */
     boolean isReleased() {
+        return isClosed() && loss == null;
+    }
+
+    /** Whether the same client took this lock after the block of the other one had ended. */
+    boolean succeeds(HeldLock other) {
+        return locks == other.locks && openSequence > other.closeSequence;
+    }
+
+    boolean isClosed() {
         return ending.getCount() == 0;
     }
 
@@ -122,7 +156,6 @@ public final class HeldLock implements AutoCloseable {
     }
 
     private void renew() {
-        RuntimeException failure = null;
         long pauseNanos = ttl.toNanos() / 3;
         while (loss == null) {
             try {
@@ -131,21 +164,18 @@ public final class HeldLock implements AutoCloseable {
                 return;
             }
             long askedNanos = clock.nanos();
-            Duration left = Duration.ofNanos(endNanos - askedNanos);
-            if (left.isNegative() || left.isZero()) {
-                lose(failure);
-                return;
-            }
+            if (loss().isPresent()) return;
+            long attemptNanos = Math.min(endNanos - askedNanos, Math.max(ATTEMPT_NANOS, ttl.toNanos() / 6));
             try {
-                locks.renew(lockId(), ttl, options -> options.deadline(left));
+                locks.renew(lockId(), ttl, options -> options.deadline(Duration.ofNanos(attemptNanos)));
+                renewalFailure = null;
                 endNanos = askedNanos + ttl.toNanos();
                 pauseNanos = ttl.toNanos() / 3;
             } catch (RuntimeException failed) {
                 if (ending.getCount() == 0) return;
                 // The next attempt may succeed, whatever the error was.
-                failure = failed;
-                if (failed instanceof SafefileException said && said.is(ErrorReason.ERROR_REASON_LOCK_LOST))
-                    lose(failed);
+                renewalFailure = failed;
+                if (Failures.isLoss(failed)) lose(failed);
                 pauseNanos = RETRY_NANOS;
             }
         }
@@ -153,7 +183,7 @@ public final class HeldLock implements AutoCloseable {
 
     private synchronized void lose(RuntimeException why) {
         if (loss != null || ending.getCount() == 0) return;
-        loss = why == null ? new IllegalStateException("the lock ran out before it was renewed") : why;
+        loss = why;
         context.cancel(loss);
     }
 }

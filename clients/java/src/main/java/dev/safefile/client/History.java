@@ -304,6 +304,7 @@ abstract class History extends Changes {
                 .setVolume(volume(given))
                 .setRequestId(UUID.randomUUID().toString())
                 .mergeFrom(header);
-        return new ImportCall(connection, options, sent.build()).run(archive, deadline(given, null));
+        return new ImportCall(connection, options, connection.locks.underHeld(sent.build()))
+                .run(archive, deadline(given, null));
     }
 }

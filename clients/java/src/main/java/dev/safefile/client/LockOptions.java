@@ -11,8 +11,8 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
     Duration lockWait;
     int priority;
     String requestId = UUID.randomUUID().toString();
-    String owner = "";
-    String session = "";
+    String owner = OwnerName.DEFAULT;
+    String session;
     final Map<String, String> labels = new LinkedHashMap<>();
 
     LockOptions() {}
@@ -41,13 +41,16 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
         return this;
     }
 
-    /** A name of the caller, shown to people who list locks. */
+    /** A name of the caller, shown to people who list locks. Default: PROGRAM@HOST:PID. */
     public LockOptions owner(String name) {
         owner = name;
         return this;
     }
 
-    /** The same for all locks that a program holds together, so that the service finds deadlocks between them. */
+    /**
+     * The same for all locks that a program holds together, so that the service finds deadlocks between them. Default:
+     * that of the innermost enclosing held lock, or else the request id.
+     */
     public LockOptions session(String id) {
         session = id;
         return this;

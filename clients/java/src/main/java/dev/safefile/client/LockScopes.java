@@ -1,6 +1,7 @@
 package dev.safefile.client;
 
 import io.grpc.Context;
+import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.stream.Stream;
@@ -13,30 +14,35 @@ final class LockScopes {
     private LockScopes() {}
 
     /**
-     * The innermost first. A lock that is lost still counts, so that a change fails instead of going on without it. So
-     * does a carried one that is released, because the work was begun under it.
+     * The innermost first. A lock that is lost still counts, so that a change fails instead of going on without it. A
+     * task that outlives the block of a lost lock is free of it only within a lock that it takes afterwards.
      */
     static List<HeldLock> current() {
-        return Stream.concat(taken().stream(), CARRIED.get().stream())
+        List<HeldLock> all = Stream.concat(taken().stream(), CARRIED.get().stream())
                 .distinct()
+                .filter(held -> !held.isReleased())
+                .sorted(Comparator.comparingLong(held -> -held.openSequence))
+                .toList();
+        return all.stream()
+                .filter(held -> all.stream().noneMatch(later -> later.succeeds(held)))
                 .toList();
     }
 
-    /** Gives the lock to this thread until it is released. */
+    /** Gives the lock to this thread until it is closed. */
     static void take(HeldLock held) {
         TAKEN.set(Stream.concat(Stream.of(held), taken().stream()).toList());
     }
 
-    /** Forgets the locks of this thread that are released. */
+    /** Forgets the locks of this thread that are closed. */
     static void prune() {
         List<HeldLock> left = taken();
         if (left.isEmpty()) TAKEN.remove();
         else TAKEN.set(left);
     }
 
-    /** The current context, with this lock besides those that it carries. */
+    /** The current context, with this lock and the enclosing ones. */
     static Context carrying(HeldLock held) {
-        var all = Stream.concat(Stream.of(held), CARRIED.get().stream());
+        var all = Stream.concat(Stream.of(held), current().stream());
         return Context.current().withValue(CARRIED, all.toList());
     }
 
@@ -60,6 +66,6 @@ final class LockScopes {
         List<HeldLock> all = TAKEN.get();
         return all == null
                 ? List.of()
-                : all.stream().filter(held -> !held.isReleased()).toList();
+                : all.stream().filter(held -> !held.isClosed()).toList();
     }
 }

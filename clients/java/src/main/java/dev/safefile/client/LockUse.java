@@ -4,11 +4,13 @@ import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Message;
 import dev.safefile.v1.CreateSnapshotRequest;
 import dev.safefile.v1.HeldTarget;
+import dev.safefile.v1.ImportHeader;
 import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockScope;
 import dev.safefile.v1.LockTarget;
 import dev.safefile.v1.MutationOptions;
 import dev.safefile.v1.PinRevisionRequest;
+import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.StartTreeJobRequest;
 import java.util.ArrayList;
 import java.util.List;
@@ -19,7 +21,7 @@ import java.util.stream.Stream;
  *
  * @param lockId the lock that it names, or ""; null when it takes none
  * @param isJob a job outlasts its call and fails when its lock ends, so it takes a lock without being told only if
- *     the caller waits for its end, and the lock has all of its path
+ *     the caller waits for its end
  */
 record LockUse(String volume, List<String> paths, String lockId, boolean isJob) {
     /** `steps` are the parts of the request that travel in other messages. */
@@ -27,7 +29,9 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
         List<String> paths = new ArrayList<>();
         addPaths(request, paths);
         steps.forEach(step -> addPaths(step, paths));
-        boolean isJob = request instanceof StartTreeJobRequest;
+        boolean isJob = request instanceof StartTreeJobRequest
+                || request instanceof StartRestoreRequest
+                || request instanceof ImportHeader;
         String lockId = null;
         // A pin has the options of a change, and refuses a lock.
         if (valueOf(request, "options") instanceof MutationOptions options) {
@@ -38,30 +42,43 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
         return new LockUse(valueOf(request, "volume") instanceof String name ? name : "", paths, lockId, isJob);
     }
 
-    /** A copy of a request that takes a lock, with this one. */
-    static Message withLock(Message request, String lockId) {
+    /** The request with the lock that it passes, unless that is null, and fenced by the other locks of `scope`. */
+    static Message withLocks(Message request, String lockId, List<String> scope) {
         Descriptor type = request.getDescriptorForType();
-        Message.Builder copy = request.toBuilder();
         if (valueOf(request, "options") instanceof MutationOptions options) {
-            copy.setField(
-                    type.findFieldByName("options"),
-                    options.toBuilder().setLockId(lockId).build());
-        } else copy.setField(type.findFieldByName("lock_id"), lockId);
+            return request.toBuilder()
+                    .setField(type.findFieldByName("options"), withLocks(options, lockId, scope))
+                    .build();
+        }
+        Message.Builder copy = request.toBuilder();
+        if (lockId != null) copy.setField(type.findFieldByName("lock_id"), lockId);
+        if (valueOf(request, "fencing_lock_ids") instanceof List<?> named) {
+            var others = Stream.<Object>concat(named.stream(), scope.stream())
+                    .distinct()
+                    .filter(id -> !id.equals(lockId));
+            copy.setField(type.findFieldByName("fencing_lock_ids"), others.toList());
+        }
         return copy.build();
+    }
+
+    boolean isOnVolumeOf(Lock lock) {
+        return volume.isEmpty() || volume.equals(lock.getVolume());
+    }
+
+    /** Whether the target covers one of the paths. */
+    boolean isCoveredBy(LockTarget target) {
+        boolean isTree = target.getScope() == LockScope.LOCK_SCOPE_SUBTREE;
+        return paths.stream()
+                .anyMatch(path -> path.equals(target.getPath()) || (isTree && isBelow(path, target.getPath())));
     }
 
     /** The targets of the lock that cover one of the paths, or lie below one. */
     Stream<LockTarget> meets(Lock lock) {
-        if (!volume.isEmpty() && !volume.equals(lock.getVolume())) return Stream.empty();
-        return lock.getTargetsList().stream().map(HeldTarget::getTarget).filter(target -> paths.stream()
-                .anyMatch(path -> meets(target, path)));
-    }
-
-    private boolean meets(LockTarget target, String path) {
-        String locked = target.getPath();
-        return path.equals(locked)
-                || (target.getScope() == LockScope.LOCK_SCOPE_SUBTREE && isBelow(path, locked))
-                || (!isJob && isBelow(locked, path));
+        if (!isOnVolumeOf(lock)) return Stream.empty();
+        return lock.getTargetsList().stream()
+                .map(HeldTarget::getTarget)
+                .filter(target ->
+                        isCoveredBy(target) || paths.stream().anyMatch(path -> isBelow(target.getPath(), path)));
     }
 
     private static boolean isBelow(String path, String directory) {

@@ -3,6 +3,7 @@ package dev.safefile.client;
 import dev.safefile.v1.AcquireLockRequest;
 import dev.safefile.v1.BreakLockRequest;
 import dev.safefile.v1.BreakLockResponse;
+import dev.safefile.v1.HeldTarget;
 import dev.safefile.v1.ListLocksRequest;
 import dev.safefile.v1.ListLocksResponse;
 import dev.safefile.v1.Lock;
@@ -14,12 +15,16 @@ import io.grpc.Context;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 
 /** Client locks, which last over several calls. A single change needs none: the service locks what it changes. */
 public final class Locks {
     private final SafefileClient client;
+    /** The held locks that are not closed, by id. */
+    private final Map<String, HeldLock> open = new ConcurrentHashMap<>();
 
     Locks(SafefileClient client) {
         this.client = client;
@@ -32,7 +37,13 @@ public final class Locks {
 
     /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed, as `hold` does. */
     public Lock acquire(Collection<LockWish> wishes, Consumer<LockOptions> options) {
-        return acquire(wishes, SafefileClient.filled(new LockOptions(), options));
+        return acquire(wishes, filled(options));
+    }
+
+    private LockOptions filled(Consumer<LockOptions> options) {
+        LockOptions given = SafefileClient.filled(new LockOptions(), options);
+        if (given.session == null) given.session = own().session().orElse(given.requestId);
+        return given;
     }
 
     private Lock acquire(Collection<LockWish> wishes, LockOptions given) {
@@ -72,6 +83,11 @@ public final class Locks {
 
     /** Releases a lock. Returns false when it had ended before. */
     public boolean release(String lockId, Consumer<CallOptions> options) {
+        HeldLock held = open.get(lockId);
+        return held == null ? sendRelease(lockId, options) : held.release(options);
+    }
+
+    boolean sendRelease(String lockId, Consumer<CallOptions> options) {
         ReleaseLockRequest request =
                 ReleaseLockRequest.newBuilder().setLockId(lockId).build();
         boolean released = client.call(LockServiceGrpc.getReleaseLockMethod(), request, options)
@@ -90,15 +106,34 @@ public final class Locks {
      * client.locks().hold("reports")) { … }}. See {@link HeldLock} for the calls that use it.
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
-        Lock acquired = acquire(wishes, options);
+        LockOptions given = filled(options);
+        Lock acquired = acquire(wishes, given);
         Duration ttl = Protos.duration(acquired.getRemaining());
         // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
         // the lock lasts for `ttl` from the request on.
         Clock clock = client.options.clock;
         long askedNanos = clock.nanos();
-        HeldLock held = new HeldLock(this, clock, firstRenewal(acquired.getLockId(), ttl), ttl, askedNanos);
+        Lock lock = firstRenewal(acquired.getLockId(), ttl);
+        HeldLock held = new HeldLock(this, clock, lock, ttl, askedNanos, given.session, fencingToken(lock, wishes));
+        open.put(held.lockId(), held);
         LockScopes.take(held);
         return held;
+    }
+
+    /** The service sorts the targets, and a replica before version 0.5 gives each a token of its own. */
+    private static long fencingToken(Lock lock, Collection<LockWish> wishes) {
+        String first = wishes.stream()
+                .filter(wish -> !wish.shared())
+                .map(LockWish::path)
+                .findFirst()
+                .orElse(null);
+        List<HeldTarget> exclusive = lock.getTargetsList().stream()
+                .filter(held -> held.getFencingToken() > 0)
+                .toList();
+        for (HeldTarget held : exclusive) {
+            if (held.getTarget().getPath().equals(first)) return held.getFencingToken();
+        }
+        return exclusive.isEmpty() ? 0 : exclusive.get(0).getFencingToken();
     }
 
     private Lock firstRenewal(String lockId, Duration ttl) {
@@ -165,6 +200,10 @@ public final class Locks {
         BreakLockResponse broken = client.call(LockServiceGrpc.getBreakLockMethod(), request, options);
         own().forget(lockId);
         return broken;
+    }
+
+    void forget(HeldLock closed) {
+        open.remove(closed.lockId(), closed);
     }
 
     OwnLocks own() {

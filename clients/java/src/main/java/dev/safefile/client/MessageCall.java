@@ -15,6 +15,7 @@ final class MessageCall<Q, A> {
     private final ClientCall<Q, A> call;
     private final Sent sent;
     private final CountingMarshaller<Q> requests;
+    private final Runnable failOver;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
     private final Deque<A> messages = new ArrayDeque<>();
@@ -24,7 +25,8 @@ final class MessageCall<Q, A> {
     private boolean stalled;
     private Throwable interrupt;
 
-    MessageCall(ClientCall<Q, A> call, Sent sent, CountingMarshaller<Q> requests, int prefetched) {
+    MessageCall(ClientCall<Q, A> call, Sent sent, CountingMarshaller<Q> requests, int prefetched, Runnable failOver) {
+        this.failOver = failOver;
         this.call = call;
         this.sent = sent;
         this.requests = requests;
@@ -50,6 +52,11 @@ final class MessageCall<Q, A> {
     /** Ends the requests. */
     void end() {
         call.halfClose();
+    }
+
+    /** Sends new calls to another replica than that of this call. For a stall that counts as UNAVAILABLE. */
+    void failOver() {
+        failOver.run();
     }
 
     /** Cancels the call. After its end this has no effect. */

@@ -9,10 +9,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
- * The client locks that one client has acquired. A change gets the lock of its {@link LockScopes scope}. Any other call
- * that waits for one of them in vain gets an error that says so.
+ * The client locks that one client has acquired. A change is fenced by those of its {@link LockScopes scope}. Any other
+ * call that waits for one of them in vain gets an error that says so.
  */
 final class OwnLocks {
     private record Own(Lock lock, Deadline end) {}
@@ -34,7 +36,7 @@ final class OwnLocks {
         return underHeld(request, List.of());
     }
 
-    /** The request with the id of the current lock that it would otherwise wait for. */
+    /** The request with the lock of the scope that it passes, and with the others that fence it. */
     <Q> Q underHeld(Q request, List<? extends Message> steps) {
         return underHeld(request, steps, false);
     }
@@ -46,16 +48,42 @@ final class OwnLocks {
 
     @SuppressWarnings("unchecked")
     private <Q> Q underHeld(Q request, List<? extends Message> steps, boolean isAwaited) {
-        List<HeldLock> current = LockScopes.current();
-        if (current.isEmpty() || !(request instanceof Message message)) return request;
+        List<HeldLock> scope = scope();
+        if (scope.isEmpty() || !(request instanceof Message message)) return request;
         LockUse use = LockUse.of(message, steps);
-        if (!"".equals(use.lockId()) || (use.isJob() && !isAwaited)) return request;
-        for (HeldLock held : current) {
-            if (held.isOf(this) && use.meets(held.lock()).anyMatch(OwnLocks::isExclusive)) {
-                return (Q) LockUse.withLock(message, held.lockId());
-            }
-        }
-        return request;
+        List<Lock> locks =
+                scope.stream().map(HeldLock::lock).filter(use::isOnVolumeOf).toList();
+        boolean chooses = "".equals(use.lockId()) && (isAwaited || !use.isJob());
+        String lockId = chooses ? passed(use, locks) : use.lockId();
+        return (Q) LockUse.withLocks(
+                message, lockId, locks.stream().map(Lock::getLockId).toList());
+    }
+
+    /** The id of the lock that a change passes, or "". */
+    private static String passed(LockUse use, List<Lock> locks) {
+        Stream<Predicate<Lock>> preferences = Stream.of(
+                lock -> use.meets(lock).filter(use::isCoveredBy).anyMatch(OwnLocks::isExclusive),
+                // The change of a directory would wait for a lock below it.
+                lock -> use.meets(lock).anyMatch(OwnLocks::isExclusive),
+                // A change that passed a shared lock could alter what that lock keeps unchanged.
+                lock -> lock.getTargetsList().stream().allMatch(held -> isExclusive(held.getTarget())));
+        return preferences
+                .flatMap(fits -> locks.stream().filter(fits))
+                .map(Lock::getLockId)
+                .findFirst()
+                .orElse("");
+    }
+
+    /** The session of the innermost enclosing lock. */
+    Optional<String> session() {
+        return scope().stream()
+                .filter(held -> !held.isClosed())
+                .map(held -> held.session)
+                .findFirst();
+    }
+
+    private List<HeldLock> scope() {
+        return LockScopes.current().stream().filter(held -> held.isOf(this)).toList();
     }
 
     SafefileException explained(SafefileException failure, Object request) {

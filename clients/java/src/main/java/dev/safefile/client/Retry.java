@@ -30,6 +30,9 @@ final class Retry {
     private boolean hasNewToken;
     private boolean persists;
     private boolean endless;
+    private Failover failover;
+    /** How many failovers there had been when the last attempt began. */
+    private long failovers;
 
     /** `reconnect` is called before a pause, so that the connection is tried again before the next attempt. */
     Retry(RetryPolicy policy, Runnable reconnect) {
@@ -40,6 +43,13 @@ final class Retry {
         this.policy = policy;
         this.reconnect = reconnect;
         this.random = random;
+    }
+
+    /** Leaves out the pause after a failover to a replica that the call has not tried. */
+    Retry following(Failover source) {
+        failover = source;
+        failovers = source.count();
+        return this;
     }
 
     /** Says whether another token can be had when the service refused one. */
@@ -73,8 +83,13 @@ final class Retry {
             return;
         }
         if (error.code() != Status.Code.UNAVAILABLE) throw error;
-        long pauseNanos = Math.max(
-                backoffNanos(), error.retryAfter().map(Duration::toNanos).orElse(0L));
+        // Failed replicas come last, so the first attempts each go to another one.
+        boolean isUntried = failover != null && failover.count() > failovers && attempts < failover.replicaCount();
+        long pauseNanos = isUntried
+                ? 0
+                : Math.max(
+                        backoffNanos(),
+                        error.retryAfter().map(Duration::toNanos).orElse(0L));
         long nowNanos = System.nanoTime();
         if (failedNanos == null) failedNanos = nowNanos;
         boolean tooLong = !endless
@@ -84,6 +99,7 @@ final class Retry {
         attempts++;
         reconnect.run();
         pause(pauseNanos, error);
+        if (failover != null) failovers = failover.count();
     }
 
     /**
@@ -108,7 +124,7 @@ final class Retry {
      * settles the outcome.
      */
     SafefileException settle(SafefileException failure) {
-        boolean answered = failure.reason().isPresent() && !BEFORE_REQUEST_ID.contains(failure.code());
+        boolean answered = Failures.isAnswer(failure) && !BEFORE_REQUEST_ID.contains(failure.code());
         if (failure.outcome().orElse(null) == Outcome.UNKNOWN) unsettled = failure;
         else if (unsettled != null && !answered) return failure.with(Outcome.UNKNOWN, Map.of());
         return failure;

@@ -153,6 +153,7 @@ final class TreeAttempt {
         String problem = call.stalled()
                 ? "The server was silent for too long during the transaction."
                 : "The server ended the transaction without a result.";
+        call.failOver();
         return Failures.own(Status.Code.UNAVAILABLE, problem, Map.of("request_id", requestId), unanswered);
     }
 

@@ -87,6 +87,7 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
                 return message;
             }
             if (closed || (!now.stalled() && now.status().isOk())) break;
+            if (now.stalled()) now.failOver();
             SafefileException failure = now.stalled() ? silent() : Failures.of(now.status(), now.trailers());
             if (position == null) throw failure;
             retry.after(failure);

@@ -32,7 +32,6 @@ class AddressListTest {
             try (Socket silent = frozen.accept()) {
                 // The client has begun its handshake, and waits for the answer.
                 assertTrue(silent.getInputStream().read() >= 0);
-                fake.clock.fireNextTimer();
                 // The second server has no services, so this code shows that it was reached.
                 assertEquals(Status.Code.UNIMPLEMENTED, error.get().code());
             }

@@ -145,6 +145,17 @@ class CallsTest {
     }
 
     @Test
+    void aChangeThatALostLockCancelsMayHaveCommitted() throws Exception {
+        silent = true;
+        Context.CancellableContext context = Context.current().withCancellation();
+        var write = context.call(() -> fake.client.async().write("a", new byte[1]));
+        arrived.await();
+        context.cancel(Failures.lockLost("l", "ran out", null));
+        assertTrue(Failures.isLoss(Place.failureOf(write)));
+        assertEquals(Outcome.UNKNOWN, Place.failureOf(write).outcome().orElseThrow());
+    }
+
+    @Test
     void whatWasCancelledBeforeIsNotSent() {
         Thread.currentThread().interrupt();
         var error = assertThrows(SafefileException.class, () -> fake.client.write("a", new byte[1]));

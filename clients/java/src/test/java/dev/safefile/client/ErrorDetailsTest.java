@@ -49,6 +49,19 @@ class ErrorDetailsTest {
     }
 
     @Test
+    void aRaceWithTheEndOfAConnectionIsUnavailable() {
+        Status http2 = Status.INTERNAL.withDescription("http2 exception");
+        for (Status status : List.of(
+                Status.CANCELLED.withDescription("Connection closed after GOAWAY. HTTP/2 error code: CANCEL"),
+                Status.INTERNAL.withDescription("Abrupt GOAWAY closed sent stream. HTTP/2 error code: INTERNAL_ERROR"),
+                Status.INTERNAL.withDescription("unknown stream for connection"),
+                http2.withCause(new Exception("Stream closed before write could take place")))) {
+            assertEquals(Status.Code.UNAVAILABLE, ErrorDetails.of(status, null).code(), status::toString);
+        }
+        assertEquals(Status.Code.INTERNAL, ErrorDetails.of(http2, null).code());
+    }
+
+    @Test
     void allDetailsAreRead() {
         var error = read(com.google.rpc.Status.newBuilder()
                 .setMessage("of the details")

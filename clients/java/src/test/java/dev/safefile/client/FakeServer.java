@@ -32,7 +32,11 @@ final class FakeServer implements AutoCloseable {
     final SafefileClient client;
 
     FakeServer(BindableService... services) throws IOException {
-        NettyServerBuilder builder = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0));
+        this(new InetSocketAddress("127.0.0.1", 0), services);
+    }
+
+    FakeServer(InetSocketAddress address, BindableService... services) throws IOException {
+        NettyServerBuilder builder = NettyServerBuilder.forAddress(address);
         for (BindableService service : services) builder.addService(service);
         server = builder.intercept(new ServerInterceptor() {
                     @Override
@@ -59,7 +63,8 @@ final class FakeServer implements AutoCloseable {
     }
 
     String address() {
-        return "127.0.0.1:" + server.getPort();
+        var bound = (InetSocketAddress) server.getListenSockets().get(0);
+        return bound.getHostString() + ":" + bound.getPort();
     }
 
     @Override

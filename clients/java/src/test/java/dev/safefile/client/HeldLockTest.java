@@ -121,7 +121,7 @@ class HeldLockTest {
             assertTrue(held.loss().isEmpty());
             fake.clock.advance(TTL);
             awaitCancelled(held);
-            assertTrue(held.loss().isPresent());
+            assertTrue(Failures.isLoss(held.loss().orElseThrow()));
         }
     }
 
@@ -142,5 +142,13 @@ class HeldLockTest {
         }
         assertTrue(Thread.interrupted());
         assertEquals(1, releases.get());
+    }
+
+    @Test
+    void theOwnerIsNamedWithoutDirectoryOrArguments() {
+        assertEquals("app.jar", OwnerName.program("/opt/app.jar --password x"));
+        assertEquals("Main", OwnerName.program("shop/com.example.Main a.jar"));
+        assertEquals("Job.java", OwnerName.program("jdk.compiler/com.sun.tools.javac.launcher.Main src/Job.java"));
+        assertEquals("java", OwnerName.program(""));
     }
 }

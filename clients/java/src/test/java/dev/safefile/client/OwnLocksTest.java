@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.safefile.v1.ErrorReason;
+import dev.safefile.v1.ExportTreeRequest;
+import dev.safefile.v1.ImportHeader;
 import dev.safefile.v1.StartTreeJobRequest;
 import dev.safefile.v1.TreeJobAction;
 import java.time.Duration;
@@ -90,12 +92,78 @@ class OwnLocksTest {
 
                 other.client.locks().breakLock(held.lockId(), "a test");
                 assertTrue(assertThrows(SafefileException.class, write::run).is(ErrorReason.ERROR_REASON_LOCK_LOST));
-                p.put("ab", "not covered");
+                assertLost(() -> p.put("ab", "not covered"));
+                CompletableFuture.runAsync(() -> p.put("ab", "of another thread"))
+                        .join();
+                other.put("ab", "of another client");
             }
             write.run();
             late.remove().run();
             assertTrue(Place.failureOf(begunInside).is(ErrorReason.ERROR_REASON_LOCK_LOST));
         }
+    }
+
+    @Test
+    void aTaskThatOutlivesALostLockIsFencedExceptWithinANewLock() throws Exception {
+        try (Place p = new Place()) {
+            p.put("t/a", "old");
+            Queue<Runnable> late = new ArrayDeque<>();
+            HeldLock held = p.client.locks().hold(p.at("leader"));
+            Future<?> task = p.client.async(late::add).call(client -> {
+                try (HeldLock next = client.locks().hold(p.at("leader"))) {
+                    p.put("t/a", "new");
+                    next.check();
+                }
+                assertLost(() -> p.put("t/a", "stale"));
+                assertLost(() -> client.pin(p.at("t/a"), 1));
+                var job = StartTreeJobRequest.newBuilder()
+                        .setPath(p.at("t"))
+                        .setAction(TreeJobAction.TREE_JOB_ACTION_DELETE);
+                assertLost(() -> client.treeJobs().start(job.build()));
+                var header = ImportHeader.newBuilder().setPath(p.at("imported")).build();
+                assertLost(() -> client.importTree(
+                        header,
+                        client.exportTree(ExportTreeRequest.newBuilder()
+                                .setPath(p.at("t"))
+                                .build())));
+                return null;
+            });
+            p.client.locks().breakLock(held.lockId(), "a test");
+            assertFalse(held.release());
+            late.remove().run();
+            task.get();
+            assertLost(() -> held.context().run(() -> p.put("t/a", "stale")));
+            assertEquals("new", p.text("t/a"));
+        }
+    }
+
+    @Test
+    void aLockThatIsReleasedInOrderLeavesTheScope() throws Exception {
+        try (Place p = new Place();
+                HeldLock held = p.client.locks().hold(p.at("a"))) {
+            Queue<Runnable> late = new ArrayDeque<>();
+            Future<?> task = p.client.async(late::add).write(p.at("a"), X);
+            assertTrue(p.client.locks().release(held.lockId()));
+            late.remove().run();
+            task.get();
+            p.put("a", "free");
+        }
+    }
+
+    @Test
+    void theContextOfALockCarriesTheEnclosingOnes() {
+        try (Place p = new Place();
+                HeldLock outer = p.client.locks().hold(p.at("leader"));
+                HeldLock inner = p.client.locks().hold(p.at("a"))) {
+            p.client.locks().breakLock(outer.lockId(), "a test");
+            Runnable write = inner.context().wrap(() -> p.put("a", "stale"));
+            assertTrue(Failures.isLoss(Place.failureOf(CompletableFuture.runAsync(write))));
+        }
+    }
+
+    private static void assertLost(Executable call) {
+        SafefileException failure = assertThrows(SafefileException.class, call);
+        assertTrue(Failures.isLoss(failure), failure.getMessage());
     }
 
     private static String ownLockIn(Executable call) {

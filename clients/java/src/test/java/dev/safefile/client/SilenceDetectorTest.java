@@ -1,0 +1,61 @@
+package dev.safefile.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.ScheduledExecutorService;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class SilenceDetectorTest implements SilenceDetector.Replicas<String> {
+    private final FakeClock clock = new FakeClock();
+    private final ScheduledExecutorService timer = clock.timer("silence");
+    private final SilenceDetector<String> detector = new SilenceDetector<>(this, timer);
+    private final List<String> events = new ArrayList<>();
+    private Runnable answer;
+
+    @Override
+    public boolean hasOpenCalls() {
+        return true;
+    }
+
+    @Override
+    public List<String> awaited() {
+        return List.of("a");
+    }
+
+    @Override
+    public Runnable check(String replica, Runnable onAnswer) {
+        events.add("check");
+        answer = onAnswer;
+        return () -> events.add("end");
+    }
+
+    @Override
+    public void onSilent(String replica) {
+        events.add("silent");
+    }
+
+    private void tick(int times) throws InterruptedException {
+        for (int count = 0; count < times; count++) clock.fireNextTimer();
+    }
+
+    @AfterEach
+    void stop() {
+        timer.shutdownNow();
+    }
+
+    @Test
+    void onlyTheAnswerToTheRunningCheckCounts() throws Exception {
+        detector.start();
+        tick(19);
+        Runnable ofFirstCheck = answer;
+        ofFirstCheck.run();
+        tick(19);
+        assertEquals(List.of("check", "end", "check"), events);
+        ofFirstCheck.run();
+        tick(1);
+        assertEquals(List.of("check", "end", "check", "end", "silent"), events);
+    }
+}
