@@ -55,7 +55,11 @@ lint() {
 }
 
 run() {
-  exec java "${quick[@]}" -Xshare:auto -cp "$(classpath)" "$@"
+  local path
+  path="$(classpath)"
+  # By its presence alone, the instrumentation's jar replaces the storage of io.grpc.Context that most programs have.
+  [ -n "${SAFEFILE_DRIVER_OTLP:-}" ] || path="$(sed 's|:[^:]*/opentelemetry-grpc-[^:]*||' <<< "$path")"
+  exec java "${quick[@]}" -Xshare:auto -cp "$path" "$@"
 }
 
 verb="${1:-}"

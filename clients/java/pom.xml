@@ -26,6 +26,7 @@
     <protobuf.version>4.36.1</protobuf.version>
     <common-protos.version>2.81.0</common-protos.version>
     <opentelemetry.version>1.68.0</opentelemetry.version>
+    <instrumentation.version>2.34.0-alpha</instrumentation.version>
     <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
     <gson.version>2.14.0</gson.version>
     <junit.version>5.14.4</junit.version>
@@ -117,6 +118,25 @@
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>${junit.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <!-- To test the client under OpenTelemetry's instrumentation of gRPC. -->
+    <dependency>
+      <groupId>io.opentelemetry.instrumentation</groupId>
+      <artifactId>opentelemetry-grpc-1.6</artifactId>
+      <version>${instrumentation.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-sdk</artifactId>
+      <version>${opentelemetry.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.opentelemetry</groupId>
+      <artifactId>opentelemetry-exporter-otlp</artifactId>
+      <version>${opentelemetry.version}</version>
       <scope>test</scope>
     </dependency>
   </dependencies>

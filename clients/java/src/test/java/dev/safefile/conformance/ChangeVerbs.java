@@ -63,6 +63,7 @@ final class ChangeVerbs {
         change("remove", this::remove, "recursive");
         change("transaction", this::transaction, "steps");
         change("rollback", this::rollback, "revision");
+        verbs.add("update", this::update, "path", "suffix");
     }
 
     private void change(String name, Verb.Action action, String... arguments) {
@@ -301,5 +302,14 @@ final class ChangeVerbs {
         args.ifText("updateTime", time -> options.updateTime(Instant.parse(time)));
         args.ifText("sha256", hex -> options.sha256(HexFormat.of().parseHex(hex)));
         if (args.text("action").equals("copy")) args.ifNumber("revision", options::revision);
+    }
+
+    private JsonObject update(Args args) {
+        verbs.client(args)
+                .updateText(
+                        args.text("path"),
+                        text -> text + args.text("suffix"),
+                        options -> ReadVerbs.fill(args, options.initial("")));
+        return new JsonObject();
     }
 }

@@ -14,7 +14,6 @@ import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executors;
@@ -27,7 +26,7 @@ public final class Driver {
     /** How long running commands may still answer after the input has ended. */
     private static final long END_MS_MAX = 5_000;
 
-    private final Map<String, Verb> verbs = Verbs.all();
+    private final Verbs verbs;
     private final Set<Thread> running = ConcurrentHashMap.newKeySet();
     private final PrintStream out = new PrintStream(System.out, false, StandardCharsets.UTF_8);
     private final ScheduledExecutorService cancelling = Executors.newSingleThreadScheduledExecutor(work -> {
@@ -36,8 +35,18 @@ public final class Driver {
         return thread;
     });
 
+    private Driver(Verbs verbs) {
+        this.verbs = verbs;
+    }
+
     public static void main(String[] given) throws IOException, InterruptedException {
-        new Driver().run();
+        String otlp = System.getenv().getOrDefault("SAFEFILE_DRIVER_OTLP", "");
+        if (otlp.isEmpty()) new Driver(new Verbs()).run();
+        else {
+            try (Tracing tracing = new Tracing(otlp)) {
+                new Driver(new Verbs(tracing.interceptor())).run();
+            }
+        }
         System.exit(0);
     }
 
@@ -78,18 +87,15 @@ public final class Driver {
 
     private JsonObject called(JsonObject command) throws Exception {
         String name = command.get("verb").getAsString();
-        Verb verb = verbs.get(name);
-        if (verb == null) throw new IllegalArgumentException("unknown verb " + name);
         JsonObject given = command.has("args") ? command.getAsJsonObject("args") : new JsonObject();
         Args args =
                 new Args(given, command.has("client") ? command.get("client").getAsString() : null);
-        args.allow(verb.arguments());
         Thread thread = Thread.currentThread();
         ScheduledFuture<?> cancel = args.has("cancelAfterMs")
                 ? cancelling.schedule(thread::interrupt, args.number("cancelAfterMs"), TimeUnit.MILLISECONDS)
                 : null;
         try {
-            return traced(args).wrap(() -> verb.action().run(args)).call();
+            return traced(args).wrap(() -> verbs.run(name, args)).call();
         } finally {
             if (cancel != null) cancel.cancel(false);
         }

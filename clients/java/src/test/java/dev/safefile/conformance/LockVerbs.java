@@ -1,5 +1,6 @@
 package dev.safefile.conformance;
 
+import com.google.gson.JsonArray;
 import com.google.gson.JsonObject;
 import dev.safefile.client.HeldLock;
 import dev.safefile.client.LockOptions;
@@ -8,6 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 
 /** The verbs for locks. */
 final class LockVerbs {
@@ -19,35 +21,20 @@ final class LockVerbs {
     }
 
     void add() {
-        verbs.add(
-                "acquire",
-                this::acquire,
-                "targets",
-                "ttlMs",
-                "lockWaitMs",
-                "priority",
-                "requestId",
-                "owner",
-                "session",
-                "labels");
+        locking("acquire", this::acquire);
         verbs.add("renew", this::renew, "lockId", "ttlMs");
         verbs.add("release", this::release, "lockId");
         verbs.add("listLocks", this::list, "path", "clientLocksOnly");
         verbs.add("breakLock", this::breakLock, "lockId", "reason");
-        verbs.add(
-                "hold",
-                this::hold,
-                "targets",
-                "ttlMs",
-                "lockWaitMs",
-                "priority",
-                "requestId",
-                "owner",
-                "session",
-                "labels",
-                "handle");
+        locking("hold", this::hold, "handle");
+        locking("within", this::within, "steps");
         verbs.add("held", this::held, "handle");
         verbs.add("unhold", this::unhold, "handle");
+    }
+
+    private void locking(String name, Verb.Action action, String... arguments) {
+        var common = Stream.of("targets", "ttlMs", "lockWaitMs", "priority", "requestId", "owner", "session", "labels");
+        verbs.add(name, action, Stream.concat(common, Stream.of(arguments)).toArray(String[]::new));
     }
 
     private static List<LockWish> wishes(Args args) {
@@ -107,6 +94,20 @@ final class LockVerbs {
         JsonObject value = new JsonObject();
         value.addProperty("lockId", lock.lockId());
         value.addProperty("fencingToken", lock.fencingToken());
+        return value;
+    }
+
+    private JsonObject within(Args args) throws Exception {
+        JsonArray values = new JsonArray();
+        try (HeldLock lock = verbs.client(args).locks().hold(wishes(args), options -> fill(args, options))) {
+            for (Args step : args.each("steps")) {
+                JsonObject given = step.has("args") ? step.get("args").getAsJsonObject() : new JsonObject();
+                values.add(verbs.run(step.text("verb"), new Args(given, args.client())));
+            }
+            lock.check();
+        }
+        JsonObject value = new JsonObject();
+        value.add("values", values);
         return value;
     }
 

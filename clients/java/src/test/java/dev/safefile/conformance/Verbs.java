@@ -3,6 +3,7 @@ package dev.safefile.conformance;
 import com.google.gson.JsonObject;
 import dev.safefile.client.RetryPolicy;
 import dev.safefile.client.SafefileClient;
+import io.grpc.ClientInterceptor;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -24,8 +25,10 @@ final class Verbs {
 
     private final Map<String, SafefileClient> clients = new ConcurrentHashMap<>();
     private final Map<String, Verb> verbs = new HashMap<>();
+    private final ClientInterceptor[] interceptors;
 
-    private Verbs() {
+    Verbs(ClientInterceptor... interceptors) {
+        this.interceptors = interceptors;
         add(
                 "open",
                 this::open,
@@ -41,6 +44,7 @@ final class Verbs {
                 "tokens",
                 "tokenFile");
         add("close", this::close);
+        add("sleep", Verbs::sleep, "ms");
         add("golden", Golden::decode, "kind", "file");
         new ReadVerbs(this).add();
         new ChangeVerbs(this).add();
@@ -49,8 +53,11 @@ final class Verbs {
         new PastVerbs(new HistoryVerbs(this)).add();
     }
 
-    static Map<String, Verb> all() {
-        return Map.copyOf(new Verbs().verbs);
+    JsonObject run(String name, Args args) throws Exception {
+        Verb verb = verbs.get(name);
+        if (verb == null) throw new IllegalArgumentException("unknown verb " + name);
+        args.allow(verb.arguments());
+        return verb.action().run(args);
     }
 
     void add(String name, Verb.Action action, String... arguments) {
@@ -66,7 +73,7 @@ final class Verbs {
 
     private JsonObject open(Args args) {
         SafefileClient client = SafefileClient.of(options -> {
-            options.addresses(args.texts("addresses"));
+            options.addresses(args.texts("addresses")).interceptors(interceptors);
             args.ifNumber("deadlineMs", ms -> options.deadline(Duration.ofMillis(ms)));
             args.ifNumber("idleMs", ms -> options.idle(Duration.ofMillis(ms)));
             args.ifText("ca", file -> options.ca(Path.of(file)));
@@ -115,6 +122,11 @@ final class Verbs {
     private JsonObject close(Args args) {
         client(args).close();
         clients.remove(args.client());
+        return new JsonObject();
+    }
+
+    private static JsonObject sleep(Args args) throws InterruptedException {
+        Thread.sleep(args.number("ms"));
         return new JsonObject();
     }
 }
