@@ -1,5 +1,9 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.CloseIncidentRequest;
+import dev.safefile.v1.Incident;
+import dev.safefile.v1.ListIncidentsRequest;
+import dev.safefile.v1.ListIncidentsResponse;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.StartRestoreRequest;
@@ -209,6 +213,50 @@ public final class SafefileClient extends History implements AutoCloseable {
                 null);
     }
 
+    /** Lists incidents (what went wrong, and what became of it), newest first, over all pages. */
+    public Iterable<Incident> incidents() {
+        return incidents(given -> {});
+    }
+
+    public Iterable<Incident> incidents(Consumer<IncidentsOptions> fill) {
+        IncidentsOptions given = filled(new IncidentsOptions(), fill);
+        ListIncidentsRequest request = ListIncidentsRequest.newBuilder()
+                .setVolume(volume(given))
+                .setUnresolvedOnly(given.unresolvedOnly)
+                .setPageSize(given.pageSize)
+                .build();
+        return new Pages<>(
+                token -> ask(
+                        RecoveryServiceGrpc.getListIncidentsMethod(),
+                        request.toBuilder().setPageToken(token).build(),
+                        given),
+                ListIncidentsResponse::getIncidentsList,
+                ListIncidentsResponse::getNextPageToken);
+    }
+
+    /** Closes an alarm, and deletes the snapshots that it has kept. */
+    public Incident closeIncident(String incidentId) {
+        return closeIncident(incidentId, given -> {});
+    }
+
+    public Incident closeIncident(String incidentId, Consumer<CallOptions> fill) {
+        CallOptions given = filled(new CallOptions(), fill);
+        CloseIncidentRequest request = CloseIncidentRequest.newBuilder()
+                .setVolume(volume(given))
+                .setIncidentId(incidentId)
+                .build();
+        return ask(RecoveryServiceGrpc.getCloseIncidentMethod(), request, given).getIncident();
+    }
+
+    /** The health of the replica that the client uses now. */
+    public Health health() {
+        return health(given -> {});
+    }
+
+    public Health health(Consumer<CallOptions> fill) {
+        return Health.of(connection, Deadline.in(deadline(filled(new CallOptions(), fill), null)));
+    }
+
     /**
      * Makes any other call with one answer by its generated descriptor: {@code
      * client.call(AdminServiceGrpc.getGetReportMethod(), request)}. The call is repeated while the service is
@@ -222,7 +270,7 @@ public final class SafefileClient extends History implements AutoCloseable {
         return ask(method, request, filled(new CallOptions(), fill));
     }
 
-    /** The connection for generated stubs. Their calls are not repeated and throw the errors of gRPC. */
+    /** The connection for generated stubs. Their calls fail over, are not repeated, and throw the errors of gRPC. */
     public Channel channel() {
         return connection.channel();
     }
