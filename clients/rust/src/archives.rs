@@ -49,6 +49,7 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::ImportTreeResponse> {
         self.fill_volume(&mut header.volume, options);
+        self.caller.own_locks.fence(&mut header.fencing_lock_ids, &header.volume, &header.lock_id);
         let mut import = Import {
             request_id: fill_request_id(&mut header.request_id),
             idle_max: self.caller.options.idle_max,

@@ -37,7 +37,9 @@ pub(crate) struct CallContext<'a> {
 
 impl Caller {
     pub(crate) fn retry(&self) -> Retry {
-        Retry::new(self.options.retry.clone()).renewing(self.channel.token.clone().filter(Token::is_renewed))
+        Retry::new(self.options.retry.clone())
+            .renewing(self.channel.token().filter(Token::is_renewed))
+            .failing_over(self.channel.failover.clone())
     }
 
     pub(crate) fn volume(&self, options: &CallOptions) -> String {

@@ -23,10 +23,11 @@ pub(crate) struct Sent {
 }
 
 impl Carried {
-    /// A change of `paths` that names no lock gets the one in scope.
+    /// All locks in scope fence a change of `paths`. It passes one of them, unless it names another.
     pub(crate) fn new(client: &Client, change: &ChangeOptions, paths: &[&str]) -> Self {
         let (volume, mut options) = (client.caller.volume(&change.call), mutation_options(change));
         client.caller.own_locks.fill(&mut options.lock_id, &volume, paths);
+        client.caller.own_locks.fence(&mut options.fencing_lock_ids, &volume, &options.lock_id);
         let obstacle = client.caller.own_locks.obstacle(&volume, paths, &options.lock_id);
         Carried { volume, sent: Sent { id: options.request_id.clone(), obstacle }, options: Some(options) }
     }

@@ -1,6 +1,7 @@
+use std::fmt;
 use std::future::Future;
-use std::mem::replace;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use base64::Engine;
@@ -13,6 +14,8 @@ use tonic::codegen::http::{HeaderMap, Request, Response};
 use tonic::transport;
 
 use crate::access::Token;
+use crate::exchange;
+use crate::failover::Failover;
 
 const DETAILS_KEY: &str = "grpc-status-details-bin";
 /// The forms of base64 in which tonic accepts the details of an error. It panics at any other.
@@ -21,40 +24,56 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
 );
 
+type Answer = Pin<Box<dyn Future<Output = Result<Response<Body>, transport::Error>> + Send>>;
+
 /// The connection of a client, for the generated stubs of [`v1`](crate::v1). Unlike the one of tonic, it removes error
 /// details that cannot be decoded and keeps the code and message of the error.
-/// It also sends the token of the client.
-#[derive(Clone, Debug)]
+/// It also sends the token of the client, and fails over with the client.
+#[derive(Clone)]
 pub struct Channel {
-    pub(crate) transport: transport::Channel,
-    pub(crate) token: Option<Token>,
+    pub(crate) failover: Arc<Failover>,
+    pub(crate) send: Arc<dyn Fn(Request<Body>) -> Answer + Send + Sync>,
+}
+
+impl Channel {
+    pub(crate) fn new(failover: Arc<Failover>) -> Self {
+        Channel { failover: failover.clone(), send: Arc::new(move |request| Box::pin(send(failover.clone(), request))) }
+    }
+
+    pub(crate) fn token(&self) -> Option<Token> {
+        self.failover.connector.access.token.clone()
+    }
+}
+
+impl fmt::Debug for Channel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Channel").finish_non_exhaustive()
+    }
 }
 
 impl Service<Request<Body>> for Channel {
     type Response = Response<Body>;
     type Error = transport::Error;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<Body>, transport::Error>> + Send>>;
+    type Future = Answer;
 
-    fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), transport::Error>> {
-        self.transport.poll_ready(cx)
+    /// Each call waits for its connection itself, because a failover may come between this method and `call`.
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), transport::Error>> {
+        Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
-        let Some(token) = self.token.clone() else {
-            let answer = self.transport.call(request);
-            return Box::pin(async move { Ok(decodable(answer.await?)) });
+    fn call(&mut self, request: Request<Body>) -> Answer {
+        (self.send)(request)
+    }
+}
+
+async fn send(failover: Arc<Failover>, mut request: Request<Body>) -> Result<Response<Body>, transport::Error> {
+    if let Some(token) = &failover.connector.access.token {
+        match token.header().await {
+            Ok(value) => request.headers_mut().insert(AUTHORIZATION, value),
+            Err(status) => return Ok(status.into_http()),
         };
-        // Only the connection that was polled is ready for the call.
-        let next = self.transport.clone();
-        let mut ready = replace(&mut self.transport, next);
-        Box::pin(async move {
-            match token.header().await {
-                Ok(value) => request.headers_mut().insert(AUTHORIZATION, value),
-                Err(status) => return Ok(status.into_http()),
-            };
-            Ok(decodable(ready.call(request).await?))
-        })
     }
+    exchange::send(failover, request).await.map(decodable)
 }
 
 fn decodable(answer: Response<Body>) -> Response<Body> {

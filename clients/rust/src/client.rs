@@ -86,7 +86,8 @@ impl Client {
     /// Makes a client that speaks TLS or sends a token. Needs a tokio runtime.
     pub fn with_access(options: ClientOptions, access: Access) -> Result<Self> {
         let channel = connect(options.addresses.clone(), access)?;
-        Ok(Client { caller: Caller { channel, options: Arc::new(options), own_locks: Default::default() } })
+        let caller = Caller { channel, options: Arc::new(options), own_locks: Default::default() };
+        Ok(Client { caller })
     }
 
     /// The connection for the generated stubs of [`v1`]. Their calls are not repeated, and fail with a

@@ -1,25 +1,14 @@
-use std::future::Future;
-use std::io;
-use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::task::{Context, Poll};
+use std::net::IpAddr;
 use std::time::Duration;
 
-use hyper_util::rt::TokioIo;
-use tokio::net::{TcpStream, lookup_host};
-use tokio::time::{Instant, timeout};
-use tokio_rustls::client::TlsStream;
-use tokio_util::either::Either;
-use tokio_util::io::InspectReader;
-use tonic::ConnectError;
-use tonic::codegen::Service;
-use tonic::codegen::http::Uri;
+use tokio::runtime::Handle;
 use tonic::transport::Endpoint;
 
 use crate::access::Access;
 use crate::channel::Channel;
+use crate::connector::Connector;
+use crate::failover::Failover;
+use crate::replicas::{Lookup, Replicas, system_lookup};
 use crate::v1::capture_service_client::CaptureServiceClient;
 use crate::v1::file_ops_service_client::FileOpsServiceClient;
 use crate::v1::history_service_client::HistoryServiceClient;
@@ -34,8 +23,6 @@ const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// A dead connection is noticed after the sum of both times, even by a stream on which the client only listens.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 const KEEPALIVE_ANSWER_MAX: Duration = Duration::from_secs(15);
-/// How long one address may take to answer before the client tries the next one.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
 /// How many bytes the server may send ahead of the reader, on one stream and on all together. The sum is larger, so
 /// that a download without a reader does not block other calls.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
@@ -45,7 +32,11 @@ const DNS: &str = "dns:///";
 const USER_AGENT: &str = concat!("safefile-rust/", env!("CARGO_PKG_VERSION"));
 
 /// Connects to the first address that answers, at the first call and again when the connection is lost.
-pub(crate) fn connect(mut addresses: Vec<String>, access: Access) -> Result<Channel, Error> {
+pub(crate) fn connect(addresses: Vec<String>, access: Access) -> Result<Channel, Error> {
+    connect_by(system_lookup(), addresses, access)
+}
+
+pub(crate) fn connect_by(lookup: Lookup, mut addresses: Vec<String>, access: Access) -> Result<Channel, Error> {
     if let [name] = &mut addresses[..]
         && let Some(host_and_port) = name.strip_prefix(DNS)
     {
@@ -73,9 +64,8 @@ pub(crate) fn connect(mut addresses: Vec<String>, access: Access) -> Result<Chan
     } else {
         endpoint
     };
-    let token = access.token.clone();
-    let connector = Connector::new(addresses, access);
-    Ok(Channel { transport: endpoint.connect_with_connector_lazy(connector), token })
+    let connector = Connector { replicas: Replicas::new(addresses, lookup), endpoint, access };
+    Ok(Channel::new(Failover::new(connector, Handle::current())))
 }
 
 /// Refuses credentials that cannot be used, before anything is sent.
@@ -97,7 +87,7 @@ fn check(addresses: &[String], access: &Access) -> Result<(), Error> {
 }
 
 /// The host in `host:port`, without brackets.
-fn host(address: &str) -> &str {
+pub(crate) fn host(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 
@@ -141,127 +131,9 @@ pub(crate) fn locks(channel: Channel) -> LockServiceClient<Channel> {
     LockServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-/// Tries the addresses in turn. tonic calls it again with each call while there is no connection. A dead server, or a
-/// proxy in front of it, may still accept connections. So the address used last is tried last if no byte ever came from
-/// it, or if its connection was lost soon.
-#[derive(Clone)]
-struct Connector {
-    addresses: Arc<[String]>,
-    access: Arc<Access>,
-    given: Arc<Mutex<Option<Given>>>,
-}
-
-/// The address that was used last.
-struct Given {
-    index: usize,
-    at: Instant,
-    /// Whether any byte came from it.
-    is_heard: Arc<AtomicBool>,
-}
-
-impl Connector {
-    fn new(addresses: Vec<String>, access: Access) -> Self {
-        Connector { addresses: addresses.into(), access: access.into(), given: Arc::default() }
-    }
-
-    /// Connects to one address. A name may have several, for as many replicas.
-    async fn open(&self, address: &str) -> io::Result<Stream> {
-        let mut failure = io::ErrorKind::NotFound.into();
-        for found in lookup_host(address).await? {
-            let tried = timeout(CONNECT_MAX, self.open_one(host(address), found)).await;
-            match tried.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-                Ok(stream) => return Ok(stream),
-                Err(error) => failure = error,
-            }
-        }
-        Err(failure)
-    }
-
-    async fn open_one(&self, host: &str, address: SocketAddr) -> io::Result<Stream> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true).ok();
-        if !self.access.is_encrypted() {
-            return Ok(Either::Left(stream));
-        }
-        Ok(Either::Right(Box::new(tls::encrypt(&self.access, host, stream).await?)))
-    }
-
-    /// The addresses in the order in which to try them.
-    fn order(&self) -> Vec<usize> {
-        let doubtful = (lock(&self.given).as_ref())
-            .filter(|given| !given.is_heard.load(Relaxed) || given.at.elapsed() < KEEPALIVE + KEEPALIVE_ANSWER_MAX)
-            .map(|given| given.index);
-        let others = (0..self.addresses.len()).filter(|index| Some(*index) != doubtful);
-        others.chain(doubtful).collect()
-    }
-
-    fn give(&self, index: usize, stream: Stream) -> Connection {
-        let is_heard = Arc::new(AtomicBool::new(false));
-        *lock(&self.given) = Some(Given { index, at: Instant::now(), is_heard: is_heard.clone() });
-        let hear: Hear = Box::new(move |bytes| {
-            if !bytes.is_empty() {
-                is_heard.store(true, Relaxed);
-            }
-        });
-        TokioIo::new(InspectReader::new(stream, hear))
-    }
-}
-
-fn lock(given: &Mutex<Option<Given>>) -> MutexGuard<'_, Option<Given>> {
-    given.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-type Hear = Box<dyn FnMut(&[u8]) + Send>;
-type Stream = Either<TcpStream, Box<TlsStream<TcpStream>>>;
-type Connection = TokioIo<InspectReader<Stream, Hear>>;
-
-impl Service<Uri> for Connector {
-    type Response = Connection;
-    type Error = ConnectError;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, ConnectError>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), ConnectError>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, _: Uri) -> Self::Future {
-        let connector = self.clone();
-        Box::pin(async move {
-            let mut failures = Vec::new();
-            for index in connector.order() {
-                let address = &connector.addresses[index];
-                match connector.open(address).await {
-                    Ok(stream) => return Ok(connector.give(index, stream)),
-                    Err(error) => failures.push(format!("{address}: {error}")),
-                }
-            }
-            Err(ConnectError(failures.join(", ").into()))
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::{TcpListener, TcpSocket};
-
-    async fn listener() -> TcpListener {
-        TcpListener::bind("127.0.0.1:0").await.unwrap()
-    }
-
-    fn connector<const N: usize>(addresses: [SocketAddr; N]) -> Connector {
-        Connector::new(addresses.map(|it| it.to_string()).to_vec(), Access::default())
-    }
-
-    async fn peer(connector: &mut Connector) -> SocketAddr {
-        peer_of(connector.call(Uri::default()).await.unwrap().inner())
-    }
-
-    fn peer_of(connection: &InspectReader<Stream, Hear>) -> SocketAddr {
-        let Either::Left(stream) = connection.get_ref() else { panic!("the connection is encrypted") };
-        stream.peer_addr().unwrap()
-    }
 
     #[tokio::test]
     async fn a_malformed_address_is_named_at_once() {
@@ -290,43 +162,5 @@ mod tests {
         let refusal = connect(addresses.clone(), access()).unwrap_err().to_string();
         assert!(refusal.contains("as plain text, so nothing was sent"), "{refusal}");
         connect(addresses, Access { server_name: Some("safefile.test".into()), ..access() }).unwrap();
-    }
-
-    #[tokio::test]
-    async fn the_first_address_that_answers_is_used() {
-        // This port is bound but does not listen, so connections are refused and no other process can take it.
-        let gone = TcpSocket::new_v4().unwrap();
-        gone.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-        let (first, second) = (listener().await, listener().await);
-        let (at_first, at_second) = (first.local_addr().unwrap(), second.local_addr().unwrap());
-        let mut connector = connector([gone.local_addr().unwrap(), at_first, at_second]);
-        assert_eq!(peer(&mut connector).await, at_first);
-        // The accepted connection keeps the port from other processes when nothing listens there any more.
-        let _accepted = first.accept().await.unwrap();
-        drop(first);
-        assert_eq!(peer(&mut connector).await, at_second);
-        assert_eq!(peer(&mut connector).await, at_second);
-    }
-
-    #[tokio::test]
-    async fn an_address_that_never_answers_is_tried_last() {
-        let (silent, second) = (listener().await, listener().await);
-        let (at_silent, at_second) = (silent.local_addr().unwrap(), second.local_addr().unwrap());
-        let mut connector = connector([at_silent, at_second]);
-        let given_long_ago =
-            |connector: &Connector| lock(&connector.given).as_mut().unwrap().at -= KEEPALIVE + KEEPALIVE_ANSWER_MAX;
-        assert_eq!(peer(&mut connector).await, at_silent);
-        // This holds even if the client notices late.
-        given_long_ago(&connector);
-        let mut connection = connector.call(Uri::default()).await.unwrap().into_inner();
-        assert_eq!(peer_of(&connection), at_second);
-        // An address that has answered is tried last only while its connection is new.
-        let (mut accepted, _) = second.accept().await.unwrap();
-        accepted.write_all(b"SETTINGS").await.unwrap();
-        connection.read_exact(&mut [0; 8]).await.unwrap();
-        lock(&connector.given).as_mut().unwrap().index = 0;
-        assert_eq!(connector.order(), [1, 0]);
-        given_long_ago(&connector);
-        assert_eq!(connector.order(), [0, 1]);
     }
 }

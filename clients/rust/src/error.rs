@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use prost::Message;
@@ -9,6 +9,13 @@ use tonic::{Code, Status};
 use tonic_types::pb;
 
 const DOMAIN: &str = "safefile";
+
+/// The details of a lock that the client's own clock has ended.
+static LOCK_EXPIRED: LazyLock<ServiceError> = LazyLock::new(|| {
+    let message = "The lock ran out before it was renewed, so another program may hold it. \
+                   Acquire a new lock, and read the files again.";
+    ServiceError { reason: Some("LOCK_LOST".into()), ..ServiceError::new(Code::Aborted, message) }
+});
 
 /// Why a call failed.
 #[derive(Debug, thiserror::Error)]
@@ -63,11 +70,12 @@ pub enum Error {
 }
 
 impl Error {
-    /// The details of an error of the service. For a lost lock, those of the failed renewal.
+    /// The details of an error of the service. A lost lock always has `ABORTED` and `LOCK_LOST`.
     pub fn service(&self) -> Option<&ServiceError> {
         match self {
             Error::Service(error) => Some(error),
-            Error::LockLost { cause, .. } => cause.as_deref(),
+            Error::LockLost { cause: Some(cause), .. } if cause.reason == LOCK_EXPIRED.reason => Some(cause),
+            Error::LockLost { .. } => Some(&LOCK_EXPIRED),
             _ => None,
         }
     }

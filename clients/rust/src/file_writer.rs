@@ -14,6 +14,7 @@ use tokio_util::sync::PollSender;
 use tonic::Code;
 
 use crate::change::DATA_BYTES_MAX;
+use crate::lock_scope::LockScope;
 use crate::options::UploadOptions;
 use crate::{Client, Error, Outcome, Result, ServiceError, Source, v1};
 
@@ -48,6 +49,7 @@ struct Start {
     options: UploadOptions,
     pieces: Receiver<Piece>,
     trace: opentelemetry::Context,
+    scope: LockScope,
 }
 
 struct Piece {
@@ -56,13 +58,17 @@ struct Piece {
 }
 
 impl Client {
-    /// Opens a writer that creates or replaces a file when it is committed. It uses the lock that is in scope now. A
+    /// Opens a writer that creates or replaces a file when it is committed. The locks in scope now fence it. A
     /// refusal of the service, such as a failed condition, may show only at the commit.
-    pub fn writer(&self, path: &str, mut options: UploadOptions) -> FileWriter {
-        let volume = self.caller.volume(&options.change.call);
-        options.change.lock_id = options.change.lock_id.or_else(|| self.caller.own_locks.in_scope(&volume, &[path]));
+    pub fn writer(&self, path: &str, options: UploadOptions) -> FileWriter {
         let (sender, pieces) = mpsc::channel(1);
-        let start = Start { client: self.clone(), options, pieces, trace: opentelemetry::Context::current() };
+        let start = Start {
+            client: self.clone(),
+            options,
+            pieces,
+            trace: opentelemetry::Context::current(),
+            scope: LockScope::current(),
+        };
         FileWriter {
             path: path.into(),
             buffer: Vec::new(),
@@ -113,9 +119,9 @@ impl FileWriter {
     /// Begins the upload, of the `whole` content or of the pieces to come.
     fn begin(&mut self, whole: Option<Vec<u8>>) {
         let State::Waiting(start) = mem::replace(&mut self.state, State::Answered(Err(stopped()))) else { return };
-        let Start { client, options, pieces, trace } = *start;
+        let Start { client, options, pieces, trace, scope } = *start;
         let (path, source) = (self.path.clone(), whole.map_or_else(|| source_of(pieces), Source::from));
-        let upload = async move { client.upload(&path, source, options).await };
+        let upload = scope.and_current().run(async move { client.upload(&path, source, options).await });
         self.state = State::Sending(tokio::spawn(upload.with_context(trace)));
     }
 

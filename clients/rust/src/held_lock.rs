@@ -1,4 +1,5 @@
 use std::fmt;
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -8,12 +9,16 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::error::{Error, ServiceError};
+use crate::lock_scope::{LockScope, ScopedLock};
 use crate::locks::Locks;
 use crate::options::CallOptions;
 use crate::{Result, v1};
 
 /// The pause after a failed renewal. Renewals are repeated until the lock expires.
 const RETRY: Duration = Duration::from_millis(200);
+/// How long a renewal may take, unless a sixth of the time to live is longer. A silent replica behind a proxy must not
+/// use up the time of the lock.
+const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 /// Limits the time to live that a server may name, so that no calculation of time overflows.
 const TTL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -22,7 +27,9 @@ const TTL_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 #[must_use = "a lock is released when it is dropped"]
 pub struct HeldLock {
     locks: Locks,
-    lock: v1::Lock,
+    scoped: Arc<ScopedLock>,
+    /// The first exclusive path that the caller named. The service sorts the targets.
+    first_path: Option<String>,
     state: Arc<State>,
     renewing: JoinHandle<()>,
     is_released: bool,
@@ -58,35 +65,46 @@ impl State {
 
 impl HeldLock {
     /// `asked_at` is when the last renewal was requested. The lock lasts for at least `ttl` from then on.
-    pub(crate) fn new(locks: Locks, lock: v1::Lock, ttl: Duration, asked_at: Instant) -> Self {
+    pub(crate) fn new(
+        locks: Locks,
+        scoped: Arc<ScopedLock>,
+        first_path: Option<String>,
+        ttl: Duration,
+        asked_at: Instant,
+    ) -> Self {
         let ttl = ttl.min(TTL_MAX);
         let term = Term { ends_at: asked_at + ttl, failure: None };
         let state = Arc::new(State { lost: CancellationToken::new(), term: Mutex::new(term) });
-        let renewing = tokio::spawn(renew(locks.clone(), lock.lock_id.clone(), ttl, state.clone()));
-        HeldLock { locks, lock, state, renewing, is_released: false }
+        let renewing = tokio::spawn(renew(locks.clone(), scoped.lock.lock_id.clone(), ttl, state.clone()));
+        HeldLock { locks, scoped, first_path, state, renewing, is_released: false }
     }
 
     /// The lock as it was when it was acquired.
     pub fn lock(&self) -> &v1::Lock {
-        &self.lock
+        &self.scoped.lock
     }
 
-    /// Runs `work` so that its changes of the locked paths, through this client and its clones, use the lock without
-    /// being told. Tasks that it spawns do not get the lock, and neither does a job that it only starts: both may outlive
-    /// the lock.
-    pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> {
+    /// Runs `work` so that the lock fences each of its changes through this client and its clones, whatever the path.
+    /// Once the lock is lost they fail with `LOCK_LOST`; once it is released in order they go on without it.
+    ///
+    /// A spawned task does not inherit the scope. `tokio::spawn(held.scope(work))` gives it all enclosing locks.
+    pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        let (outer, scoped) = (LockScope::current(), self.scoped.clone());
         // Each layer would hold a copy of `work`, and nested locks would overflow the stack of a debug build.
-        self.locks.caller.own_locks.scope(&self.lock, Box::pin(work))
+        let work = Box::pin(work);
+        async move { outer.and_current().with(scoped).run(work).await }
     }
 
     /// Pass this as `lock_id` to changes that are made under the lock, but outside its [`scope`](Self::scope).
     pub fn lock_id(&self) -> &str {
-        &self.lock.lock_id
+        &self.scoped.lock.lock_id
     }
 
-    /// The fencing token of the first path. It rises with every exclusive holder.
+    /// The fencing token of the first exclusive path that was named. It rises with every exclusive holder.
     pub fn fencing_token(&self) -> i64 {
-        self.lock.targets.first().map_or(0, |target| target.fencing_token)
+        let exclusive = || self.lock().targets.iter().filter(|held| held.fencing_token > 0);
+        let named = exclusive().find(|held| held.target.as_ref().map(|it| &it.path) == self.first_path.as_ref());
+        named.or_else(|| exclusive().next()).map_or(0, |held| held.fencing_token)
     }
 
     /// A token that is cancelled when the lock is lost, or may be. Pass it as `cancel` to the calls made under the
@@ -103,29 +121,40 @@ impl HeldLock {
 
     /// Why the lock is lost. None while it is held.
     pub fn error(&self) -> Option<Error> {
-        self.is_lost()
-            .then(|| Error::LockLost { lock_id: self.lock.lock_id.clone(), cause: self.state.term().failure.clone() })
+        self.is_lost().then(|| Error::LockLost {
+            lock_id: self.scoped.lock.lock_id.clone(),
+            cause: self.state.term().failure.clone(),
+        })
     }
 
     /// Releases the lock. Returns false when it had ended before.
     pub async fn release(mut self) -> Result<bool> {
-        self.renewing.abort();
-        let released = self.locks.release(&self.lock.lock_id, &CallOptions::default()).await;
+        self.stop();
+        let released = self.locks.release(&self.scoped.lock.lock_id, &CallOptions::default()).await;
         // Set only now: if the caller drops this future earlier, dropping the lock makes the release.
         self.is_released = true;
         released
+    }
+
+    fn stop(&self) {
+        self.renewing.abort();
+        self.scoped.is_dropped.store(true, SeqCst);
+        if self.is_lost() {
+            // So the lock stays in its scope, whatever the service answers to the release.
+            self.locks.caller.own_locks.forget(self.lock_id());
+        }
     }
 }
 
 impl Drop for HeldLock {
     fn drop(&mut self) {
-        self.renewing.abort();
+        self.stop();
         if self.is_released {
             return;
         }
         // Without a runtime the lock expires by itself.
         if let Ok(runtime) = Handle::try_current() {
-            let (locks, lock_id) = (self.locks.clone(), self.lock.lock_id.clone());
+            let (locks, lock_id) = (self.locks.clone(), self.scoped.lock.lock_id.clone());
             runtime.spawn(async move { locks.release(&lock_id, &CallOptions::default()).await.ok() });
         }
     }
@@ -133,7 +162,7 @@ impl Drop for HeldLock {
 
 impl fmt::Debug for HeldLock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("HeldLock").field("lock", &self.lock).field("is_lost", &self.is_lost()).finish()
+        f.debug_struct("HeldLock").field("lock", &self.scoped.lock).field("is_lost", &self.is_lost()).finish()
     }
 }
 
@@ -147,7 +176,8 @@ async fn renew(locks: Locks, lock_id: String, ttl: Duration, state: Arc<State>) 
         if state.is_lost() {
             return;
         }
-        let options = CallOptions { deadline: Some(ends_at - asked_at), ..Default::default() };
+        let deadline = (ends_at - asked_at).min(ATTEMPT_MAX.max(ttl / 6));
+        let options = CallOptions { deadline: Some(deadline), ..Default::default() };
         let failure = match locks.renew(&lock_id, Some(ttl), &options).await {
             Ok(_) => {
                 ends_at = asked_at + ttl;
@@ -178,27 +208,29 @@ mod tests {
     use futures_util::FutureExt;
     use prost::Message;
 
-    fn lock() -> v1::Lock {
-        v1::Lock { lock_id: "l".into(), ..Default::default() }
+    fn lock() -> Arc<ScopedLock> {
+        let lock = v1::Lock { lock_id: "l".into(), ..Default::default() };
+        Arc::new(ScopedLock { lock, ..Default::default() })
     }
 
     #[tokio::test]
     async fn a_lock_that_ran_out_is_lost_before_anything_runs() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
         let asked_at = Instant::now() - Duration::from_millis(20);
-        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_millis(10), asked_at);
+        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_millis(10), asked_at);
         // This test awaits nothing, so the task that renews the lock could not run.
         let told = held.lost();
         assert!(held.is_lost() && told.is_cancelled());
         assert!(matches!(held.error(), Some(Error::LockLost { cause: None, .. })));
-        let lasting = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
+        assert!(held.error().unwrap().is_reason("LOCK_LOST"));
+        let lasting = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
         assert!(!lasting.is_lost() && lasting.error().is_none());
     }
 
     #[tokio::test]
     async fn no_moment_overflows() {
         let script = Script::new(|_| Err(tonic::Code::Unavailable)).await;
-        let held = HeldLock::new(script.client.locks(), lock(), Duration::MAX, Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::MAX, Instant::now());
         tokio::task::yield_now().await;
         assert!(!held.is_lost() && !held.renewing.is_finished());
     }
@@ -206,7 +238,7 @@ mod tests {
     #[tokio::test]
     async fn a_release_that_nobody_waits_for_is_made() {
         let mut script = Script::new(|_| Ok(v1::ReleaseLockResponse { released: true }.encode_to_vec())).await;
-        let held = HeldLock::new(script.client.locks(), lock(), Duration::from_secs(60), Instant::now());
+        let held = HeldLock::new(script.client.locks(), lock(), None, Duration::from_secs(60), Instant::now());
         // The future is dropped before the call was sent.
         assert!(held.release().now_or_never().is_none());
         script.called("ReleaseLock").await;

@@ -194,6 +194,7 @@ impl Client {
         options: &CallOptions,
     ) -> Result<v1::StartRestoreResponse> {
         self.fill_volume(&mut request.volume, options);
+        self.caller.own_locks.fence(&mut request.fencing_lock_ids, &request.volume, &request.lock_id);
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.caller.reading(options) };
         let stub = |channel, request| async move { recovery(channel).start_restore(request).await };

@@ -1,5 +1,6 @@
 use std::collections::HashMap;
 use std::future::Future;
+use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -9,6 +10,7 @@ use crate::change::{check_guard, duration, present, request_id};
 use crate::connection::locks;
 use crate::held_lock::HeldLock;
 use crate::options::CallOptions;
+use crate::owner_name::owner_name;
 use crate::pages::pages;
 use crate::{BoxStream, Result, v1};
 
@@ -46,9 +48,10 @@ pub struct LockOptions {
     pub priority: i32,
     /// Makes it safe to repeat the whole call. Default: a new UUID.
     pub request_id: Option<String>,
-    /// A name of the caller, shown to people who list locks.
+    /// A name of the caller, shown to people who list locks. Default: `PROGRAM@HOST:PID`.
     pub owner: String,
     /// The same for all locks that a program holds together, so that the service finds deadlocks between them.
+    /// Default: that of the innermost lock in [scope](HeldLock::scope), or else the request id.
     pub session: String,
     /// Shown to people who list locks. No secrets.
     pub labels: HashMap<String, String>,
@@ -81,18 +84,36 @@ impl Locks {
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
     ) -> Result<v1::Lock> {
+        let request = self.request(targets, options)?;
+        self.send(request, options).await
+    }
+
+    fn request<T: Into<LockTarget>>(
+        &self,
+        targets: impl IntoIterator<Item = T>,
+        options: &LockOptions,
+    ) -> Result<v1::AcquireLockRequest> {
         check_guard("request_id", options.request_id.as_ref())?;
-        let request = v1::AcquireLockRequest {
-            volume: self.caller.volume(&options.call),
+        let volume = self.caller.volume(&options.call);
+        let request_id = request_id(options.request_id.as_ref());
+        let session = match options.session.as_str() {
+            "" => self.caller.own_locks.enclosing(&volume).first().map_or(&request_id, |it| &it.session).clone(),
+            given => given.into(),
+        };
+        Ok(v1::AcquireLockRequest {
+            volume,
             targets: targets.into_iter().map(|it| target(it.into())).collect(),
             ttl: options.ttl.map(duration),
             lock_wait: options.lock_wait.map(duration),
             priority: options.priority,
-            request_id: request_id(options.request_id.as_ref()),
-            owner_name: options.owner.clone(),
+            request_id,
+            owner_name: if options.owner.is_empty() { owner_name() } else { options.owner.clone() },
             labels: options.labels.clone(),
-            session: options.session.clone(),
-        };
+            session,
+        })
+    }
+
+    async fn send(&self, request: v1::AcquireLockRequest, options: &LockOptions) -> Result<v1::Lock> {
         let context = CallContext {
             deadline: self.caller.deadline(&options.call, options.lock_wait),
             ..self.caller.reading(&options.call)
@@ -114,10 +135,14 @@ impl Locks {
 
     /// Releases a lock. Returns false when it had ended before.
     pub async fn release(&self, lock_id: &str, options: &CallOptions) -> Result<bool> {
-        self.caller.own_locks.forget(lock_id);
+        let scoped = self.caller.own_locks.forget(lock_id);
         let request = v1::ReleaseLockRequest { lock_id: lock_id.into() };
         let stub = |channel, request| async move { locks(channel).release_lock(request).await };
-        Ok(self.caller.unary(self.caller.reading(options), request, stub).await?.released)
+        let released = self.caller.unary(self.caller.reading(options), request, stub).await?.released;
+        if let Some(scoped) = scoped {
+            scoped.is_released.store(released, SeqCst);
+        }
+        Ok(released)
     }
 
     /// Acquires a lock and renews it until the guard is released or dropped.
@@ -126,14 +151,21 @@ impl Locks {
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
     ) -> Result<HeldLock> {
-        let lock = self.acquire(targets, options).await?;
+        let request = self.request(targets, options)?;
+        let session = request.session.clone();
+        let first_path =
+            request.targets.iter().find(|it| it.mode() == v1::LockMode::Exclusive).map(|it| it.path.clone());
+        let lock = self.send(request, options).await?;
         let remaining = lock.remaining.and_then(|it| Duration::try_from(it).ok());
         let ttl = remaining.unwrap_or_default();
         // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
         // the lock lasts for `ttl` from the request on.
         let asked_at = Instant::now();
         match self.renew(&lock.lock_id, Some(ttl), &options.call).await {
-            Ok(lock) => Ok(HeldLock::new(self.clone(), lock, ttl, asked_at)),
+            Ok(lock) => {
+                let scoped = self.caller.own_locks.scoped(lock, session);
+                Ok(HeldLock::new(self.clone(), scoped, first_path, ttl, asked_at))
+            }
             Err(error) => {
                 // No other code knows the id, so the lock is released here. It would also expire, so the call waits
                 // only for a short time.

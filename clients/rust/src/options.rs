@@ -11,8 +11,8 @@ use crate::RetryPolicy;
 /// How a client connects, and the defaults of its calls.
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
-    /// One or several `host:port`. The client uses the first that answers, and the next one when that is gone. One
-    /// `dns:///host:port`, whose name has an address for each replica, does the same.
+    /// One or several `host:port`. The client stays with the first that answers, and moves to the next one when that is
+    /// unavailable or silent. One name with an IP address for each replica does the same, with or without `dns:///`.
     pub addresses: Vec<String>,
     /// How long a call may take, repeats included. The time to wait for a lock is added. Default 30 s, with which a
     /// move and a recursive remove get an hour.
@@ -77,7 +77,7 @@ pub struct ChangeOptions {
     /// The order among waiting operations: -100 to 100, higher first.
     pub priority: i32,
     /// The client lock under which the change is made. The change fails with `LOCK_LOST` when the lock has ended.
-    /// Default: the lock in [scope](crate::HeldLock::scope), if it is in the way.
+    /// Default: a lock in [scope](crate::HeldLock::scope). The other locks in scope fence the change, too.
     pub lock_id: Option<String>,
     /// Stored with the revision. No secrets.
     pub labels: HashMap<String, String>,

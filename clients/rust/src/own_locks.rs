@@ -1,69 +1,106 @@
 //! The locks that a client holds, and which of them a change uses without being told.
 
 use std::collections::HashMap;
-use std::future::Future;
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use crate::call::far;
+use crate::lock_scope::{LockScope, ScopedLock};
 use crate::{Error, v1};
 
-tokio::task_local! {
-    /// The locks around the future that is being polled, the innermost last.
-    static SCOPE: Vec<(OwnLocks, Arc<v1::Lock>)>;
+/// The locks that a client and its clones have acquired.
+#[derive(Clone)]
+pub(crate) struct OwnLocks {
+    client_id: Uuid,
+    by_id: Arc<Mutex<HashMap<String, OwnLock>>>,
 }
 
-/// The locks that a client and its clones have acquired, by id, each with the time at which it expires.
-#[derive(Clone, Default)]
-pub(crate) struct OwnLocks(Arc<Mutex<HashMap<String, (v1::Lock, Instant)>>>);
+struct OwnLock {
+    lock: v1::Lock,
+    ends_at: Instant,
+    /// None for a lock without a `HeldLock`.
+    scoped: Option<Arc<ScopedLock>>,
+}
+
+impl Default for OwnLocks {
+    fn default() -> Self {
+        OwnLocks { client_id: Uuid::new_v4(), by_id: Arc::default() }
+    }
+}
 
 impl OwnLocks {
     /// Notes a lock that was acquired or renewed.
     pub(crate) fn note(&self, lock: &v1::Lock) {
         let remaining = lock.remaining.and_then(|it| Duration::try_from(it).ok()).unwrap_or_default();
-        self.lasting().insert(lock.lock_id.clone(), (lock.clone(), far(remaining)));
+        let mut locks = self.lasting();
+        let scoped = locks.remove(&lock.lock_id).and_then(|it| it.scoped);
+        locks.insert(lock.lock_id.clone(), OwnLock { lock: lock.clone(), ends_at: far(remaining), scoped });
     }
 
-    pub(crate) fn forget(&self, lock_id: &str) {
-        self.lasting().remove(lock_id);
+    /// Returns the lock as its scope sees it, unless it has expired or was forgotten before.
+    pub(crate) fn forget(&self, lock_id: &str) -> Option<Arc<ScopedLock>> {
+        self.lasting().remove(lock_id)?.scoped
     }
 
-    /// Runs `work` so that its changes through this client find `lock`.
-    pub(crate) async fn scope<F: Future>(&self, lock: &v1::Lock, work: F) -> F::Output {
-        let mut locks = SCOPE.try_with(Vec::clone).unwrap_or_default();
-        locks.push((self.clone(), Arc::new(lock.clone())));
-        SCOPE.scope(locks, work).await
+    /// Prepares the scope of a lock that the running task has just acquired.
+    pub(crate) fn scoped(&self, lock: v1::Lock, session: String) -> Arc<ScopedLock> {
+        let outlived = self.enclosing(&lock.volume).into_iter().filter(|it| it.is_dropped.load(SeqCst));
+        let superseded = outlived.map(|it| it.lock.lock_id.clone()).collect();
+        let scoped =
+            Arc::new(ScopedLock { client_id: self.client_id, lock, session, superseded, ..Default::default() });
+        if let Some(own) = self.lasting().get_mut(&scoped.lock.lock_id) {
+            own.scoped = Some(scoped.clone());
+        }
+        scoped
     }
 
-    /// The innermost lock in scope that a change of `paths` would wait for. A lost lock counts, too: the change must
-    /// fail, and not go on without it.
-    pub(crate) fn in_scope(&self, volume: &str, paths: &[&str]) -> Option<String> {
-        let fits = |(owner, lock): &&(OwnLocks, Arc<v1::Lock>)| {
-            Arc::ptr_eq(&owner.0, &self.0) && meeting(lock, volume, paths).any(|it| it.mode() != v1::LockMode::Shared)
-        };
-        SCOPE.try_with(|locks| locks.iter().rev().find(fits).map(|(_, lock)| lock.lock_id.clone())).ok().flatten()
+    /// The locks of this client in scope, the innermost first. The volume "" is the replica's only one.
+    pub(crate) fn enclosing(&self, volume: &str) -> Vec<Arc<ScopedLock>> {
+        let mut locks = LockScope::current().of(self.client_id);
+        locks.retain(|it| volume.is_empty() || volume == it.lock.volume);
+        locks
     }
 
-    /// Gives a request with a field `lock_id` the lock in scope, unless it names one.
+    /// Gives a request the lock in scope that it passes, unless it names one or changes no path.
     pub(crate) fn fill(&self, lock_id: &mut String, volume: &str, paths: &[&str]) {
-        if lock_id.is_empty() {
-            *lock_id = self.in_scope(volume, paths).unwrap_or_default();
+        if !lock_id.is_empty() || paths.is_empty() {
+            return;
+        }
+        let enclosing = self.enclosing(volume);
+        let locks = || enclosing.iter().map(|it| &it.lock);
+        let is_exclusive = |target: &v1::LockTarget| target.mode() != v1::LockMode::Shared;
+        let in_the_way = locks().find(|lock| meeting(lock, volume, paths).any(is_exclusive));
+        // A change that passed a shared lock could alter what that lock keeps unchanged.
+        if let Some(passed) = in_the_way.or_else(|| locks().find(|lock| targets(lock).all(is_exclusive))) {
+            lock_id.clone_from(&passed.lock_id);
+        }
+    }
+
+    /// Adds the locks in scope to `fencing_lock_ids`, except the one that the request passes.
+    pub(crate) fn fence(&self, fencing_lock_ids: &mut Vec<String>, volume: &str, passed_id: &str) {
+        for scoped in self.enclosing(volume) {
+            let id = &scoped.lock.lock_id;
+            if id != passed_id && !fencing_lock_ids.contains(id) {
+                fencing_lock_ids.push(id.clone());
+            }
         }
     }
 
     /// A lock of this client, other than `used`, that a call about `paths` may have to wait for.
     pub(crate) fn obstacle(&self, volume: &str, paths: &[&str], used: &str) -> Obstacle {
         let is_in_the_way = |lock: &&v1::Lock| lock.lock_id != used && meeting(lock, volume, paths).next().is_some();
-        let lock_id = self.lasting().values().map(|(lock, _)| lock).find(is_in_the_way).map(|it| it.lock_id.clone());
+        let lock_id = self.lasting().values().map(|it| &it.lock).find(is_in_the_way).map(|it| it.lock_id.clone());
         Obstacle { locks: self.clone(), lock_id }
     }
 
-    fn lasting(&self) -> MutexGuard<'_, HashMap<String, (v1::Lock, Instant)>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    fn lasting(&self) -> MutexGuard<'_, HashMap<String, OwnLock>> {
+        let mut locks = self.by_id.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        locks.retain(|_, (_, ends_at)| *ends_at > now);
+        locks.retain(|_, it| it.ends_at > now);
         locks
     }
 }
@@ -99,7 +136,11 @@ fn meeting<'a>(lock: &'a v1::Lock, volume: &'a str, paths: &'a [&'a str]) -> imp
         (volume.is_empty() || volume == lock.volume)
             && paths.iter().any(|path| is_within(&target.path, path) || (is_tree && is_within(path, &target.path)))
     };
-    lock.targets.iter().filter_map(|held| held.target.as_ref()).filter(meets)
+    targets(lock).filter(meets)
+}
+
+fn targets(lock: &v1::Lock) -> impl Iterator<Item = &v1::LockTarget> {
+    lock.targets.iter().filter_map(|held| held.target.as_ref())
 }
 
 fn is_within(path: &str, tree: &str) -> bool {

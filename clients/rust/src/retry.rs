@@ -1,3 +1,4 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -6,6 +7,7 @@ use uuid::Uuid;
 
 use crate::access::Token;
 use crate::error::{Error, Outcome, ServiceError};
+use crate::failover::Failover;
 
 /// How often, and for how long, an `UNAVAILABLE` call is repeated with the same request id.
 #[derive(Clone, Debug)]
@@ -45,15 +47,22 @@ pub(crate) struct Retry {
     /// The token of the client, if another one can be had when the service refuses it.
     token: Option<Token>,
     has_new_token: bool,
+    /// With its count at the start of the call, or at the last failure.
+    failover: Option<(Arc<Failover>, u64)>,
 }
 
 impl Retry {
     pub(crate) fn new(policy: RetryPolicy) -> Self {
-        Retry { policy, attempts: 1, failed_at: None, unknown: None, token: None, has_new_token: false }
+        Retry { policy, attempts: 1, failed_at: None, unknown: None, token: None, has_new_token: false, failover: None }
     }
 
     pub(crate) fn renewing(self, token: Option<Token>) -> Self {
         Retry { token, ..self }
+    }
+
+    pub(crate) fn failing_over(self, failover: Arc<Failover>) -> Self {
+        let count = failover.count();
+        Retry { failover: Some((failover, count)), ..self }
     }
 
     /// Returns the time of the next attempt when the call may be repeated, or else the error to report.
@@ -69,7 +78,11 @@ impl Retry {
             Error::Service(error) if error.code == Code::Unavailable => error,
             other => return Err(other),
         };
-        let pause = (self.backoff(random_fraction())).max(error.retry_after.unwrap_or_default());
+        let pause = if self.moves_to_untried_replica() {
+            Duration::ZERO
+        } else {
+            self.backoff(random_fraction()).max(error.retry_after.unwrap_or_default())
+        };
         let now = Instant::now();
         let failed_at = *self.failed_at.get_or_insert(now);
         let in_time =
@@ -125,6 +138,13 @@ impl Retry {
     /// The outcome when the caller cancels the call between two attempts.
     pub(crate) fn outcome_between(&self) -> Outcome {
         if self.unknown.is_some() { Outcome::Unknown } else { Outcome::NotCommitted }
+    }
+
+    /// Failed replicas come last, so the first attempts each go to another one.
+    fn moves_to_untried_replica(&mut self) -> bool {
+        let Some((failover, count)) = &mut self.failover else { return false };
+        let before = std::mem::replace(count, failover.count());
+        *count > before && (self.attempts as usize) < failover.connector.replicas.count()
     }
 
     fn backoff(&self, random: f64) -> Duration {

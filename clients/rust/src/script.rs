@@ -1,3 +1,4 @@
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::Code;
+use tonic::codegen::http::request::Parts;
 use tonic::codegen::http::{HeaderMap, Request, Response};
 
 use crate::{Client, ClientOptions, RetryPolicy};
@@ -18,15 +20,21 @@ type Answers = Arc<dyn Fn(&str) -> Answer + Send + Sync>;
 /// A server in this process that answers as a test defines, with a client whose pauses between repeats are short.
 pub(crate) struct Script {
     pub(crate) client: Client,
-    called: watch::Receiver<Vec<String>>,
+    pub(crate) address: SocketAddr,
+    pub(crate) called: watch::Receiver<Vec<Parts>>,
 }
 
 impl Script {
     /// `answers` returns the encoded message or the error code for the method with this name. It is called when the
     /// requests have ended.
     pub(crate) async fn new(answers: impl Fn(&str) -> Answer + Send + Sync + 'static) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addresses = vec![listener.local_addr().unwrap().to_string()];
+        Script::at("127.0.0.1:0", answers).await
+    }
+
+    pub(crate) async fn at(address: &str, answers: impl Fn(&str) -> Answer + Send + Sync + 'static) -> Self {
+        let listener = TcpListener::bind(address).await.unwrap();
+        let address = listener.local_addr().unwrap();
+        let addresses = vec![address.to_string()];
         let backoff = Duration::from_millis(1);
         let retry = RetryPolicy { backoff_min: backoff, backoff_max: backoff, ..Default::default() };
         let client = Client::with_options(ClientOptions { addresses, retry, ..Default::default() }).unwrap();
@@ -37,17 +45,22 @@ impl Script {
                 tokio::spawn(serve(stream, answers.clone(), calls.clone()));
             }
         });
-        Script { client, called }
+        Script { client, address, called }
+    }
+
+    pub(crate) fn calls(&self) -> usize {
+        self.called.borrow().len()
     }
 
     /// Waits until the method of this name was called.
     pub(crate) async fn called(&mut self, name: &str) {
-        let is_called = self.called.wait_for(|calls| calls.iter().any(|it| it == name));
+        let is_called =
+            self.called.wait_for(|calls| calls.iter().any(|it| it.uri.path().rsplit('/').next() == Some(name)));
         timeout(Duration::from_secs(20), is_called).await.expect(name).expect(name);
     }
 }
 
-async fn serve(stream: TcpStream, answers: Answers, calls: Arc<watch::Sender<Vec<String>>>) {
+async fn serve(stream: TcpStream, answers: Answers, calls: Arc<watch::Sender<Vec<Parts>>>) {
     let Ok(mut connection) = h2::server::handshake(stream).await else { return };
     while let Some(Ok((request, response))) = connection.accept().await {
         let (answers, calls) = (answers.clone(), calls.clone());
@@ -60,11 +73,11 @@ async fn answer(
     request: Request<RecvStream>,
     mut response: SendResponse<Bytes>,
     answers: Answers,
-    calls: &watch::Sender<Vec<String>>,
+    calls: &watch::Sender<Vec<Parts>>,
 ) -> Result<(), h2::Error> {
     let name = request.uri().path().rsplit('/').next().unwrap_or_default().to_string();
-    calls.send_modify(|calls| calls.push(name.clone()));
-    let mut body = request.into_body();
+    let (head, mut body) = request.into_parts();
+    calls.send_modify(|calls| calls.push(head));
     while let Some(data) = body.data().await {
         body.flow_control().release_capacity(data?.len())?;
     }

@@ -1,7 +1,9 @@
-//! Tests against a replica. They are ignored unless `dev.sh test` is given one, as the conformance suite does.
+//! Tests of the whole client. Those that need a replica are ignored unless `dev.sh test` is given one, as the
+//! conformance suite does.
 
 mod changes;
 mod environment;
+mod failover;
 mod file_writer;
 mod own_locks;
 mod update;

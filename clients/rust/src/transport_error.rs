@@ -10,10 +10,10 @@ const TOO_LARGE: [&str; 2] = ["with status: 413", "HTTP status code 413"];
 
 /// What went wrong with a call that got no answer. tonic's own code says little (a broken connection is UNKNOWN or
 /// CANCELLED), so this one is derived from the cause.
-struct Broken {
-    code: Code,
+pub(crate) struct Broken {
+    pub(crate) code: Code,
     /// The call certainly had no effect.
-    never_sent: bool,
+    pub(crate) never_sent: bool,
 }
 
 /// The error of a call. Where the service gave no outcome, a change that was never sent, that the server does not know,
@@ -51,14 +51,14 @@ fn read(status: Status) -> (ServiceError, bool) {
     let message = match code {
         Code::DeadlineExceeded => "The call took longer than its deadline.".into(),
         _ if never_sent => format!("No connection to the service: {}.", deepest(cause)),
-        _ => format!("The connection to the service broke: {}.", deepest(cause)),
+        _ => broke(cause),
     };
     let mut error = ServiceError::from_status(status);
     (error.code, error.message) = (code, message);
     (error, never_sent)
 }
 
-fn classify(cause: &(dyn StdError + 'static)) -> Broken {
+pub(crate) fn classify(cause: &(dyn StdError + 'static)) -> Broken {
     let mut next = Some(cause);
     while let Some(error) = next {
         if error.is::<TimeoutExpired>() {
@@ -69,9 +69,10 @@ fn classify(cause: &(dyn StdError + 'static)) -> Broken {
         }
         if let Some(error) = error.downcast_ref::<h2::Error>()
             && error.is_reset()
-            && error.is_remote()
+            && !error.is_library()
         {
-            return reset(error.reason());
+            // A reset that the caller has asked for is no failure of the replica.
+            return reset(if error.is_remote() { error.reason() } else { Some(Reason::CANCEL) });
         }
         next = error.source();
     }
@@ -92,7 +93,12 @@ fn reset(reason: Option<Reason>) -> Broken {
     Broken { code, never_sent: reason == Some(Reason::REFUSED_STREAM) }
 }
 
-fn deepest(cause: &(dyn StdError + 'static)) -> String {
+/// The message for a call that was sent and got no answer.
+pub(crate) fn broke(cause: &(dyn StdError + 'static)) -> String {
+    format!("The connection to the service broke: {}.", deepest(cause))
+}
+
+pub(crate) fn deepest(cause: &(dyn StdError + 'static)) -> String {
     let mut deepest = cause;
     while let Some(next) = deepest.source() {
         deepest = next;

@@ -29,6 +29,7 @@ impl TreeJobs {
     /// Starts a job. Each of its batches is atomic; the whole is not. An empty request id becomes a new UUID.
     pub async fn start(&self, mut request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
         self.client.fill_volume(&mut request.volume, options);
+        self.client.caller.own_locks.fence(&mut request.fencing_lock_ids, &request.volume, &request.lock_id);
         let id = fill_request_id(&mut request.request_id);
         let context = CallContext { request_id: Some(&id), ..self.client.caller.reading(options) };
         let stub = |channel, request| async move { trees(channel).start_tree_job(request).await };
@@ -36,7 +37,7 @@ impl TreeJobs {
     }
 
     /// Starts a job and waits for its end. Only the state `Succeeded` means that all of it is done. To see
-    /// its progress, use [`start`](Self::start) and [`watch`](Self::watch). Unlike `start`, it uses a lock in scope.
+    /// its progress, use [`start`](Self::start) and [`watch`](Self::watch). Unlike `start`, it passes a lock in scope.
     pub async fn run(&self, mut request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
         self.client.fill_volume(&mut request.volume, options);
         let paths = [request.path.as_str(), request.target_path.as_str()];

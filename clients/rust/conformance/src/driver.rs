@@ -3,9 +3,7 @@ use std::convert::Infallible;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use opentelemetry::Context;
-use opentelemetry::context::FutureExt;
-use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
+use futures_util::future::BoxFuture;
 use safefile::{Access, Client, ClientOptions, HeldLock, RetryPolicy, Token};
 use serde_json::{Value, json};
 
@@ -64,18 +62,59 @@ impl Driver {
     pub async fn run(&self, name: &str, verb: &str, mut args: Args) -> Result<Value, Failure> {
         let context = match args.text("traceparent")? {
             Some(traceparent) => remote(&traceparent)?,
-            None => Context::new(),
+            None => Context::current(),
         };
         self.dispatch(name, verb, args).with_context(context).await
     }
 
-    async fn dispatch(&self, name: &str, verb: &str, args: Args) -> Result<Value, Failure> {
+    /// Runs steps in the scope of a lock. The future is boxed because a step may be `within` again.
+    fn within<'a>(
+        &'a self,
+        name: &'a str,
+        client: &'a Client,
+        mut args: Args,
+    ) -> BoxFuture<'a, Result<Value, Failure>> {
+        Box::pin(async move {
+            let steps = args.list("steps")?;
+            let (targets, options) = locks::lock_options(&mut args)?;
+            args.end()?;
+            let mut values = Ok(Vec::new());
+            let work = async |_: &HeldLock| {
+                values = Box::pin(self.steps(name, steps)).await;
+                Ok(())
+            };
+            let held = client.locks().with_lock(targets, &options, work).await;
+            // The failure of a step comes before that of the lock.
+            let values = values?;
+            held?;
+            Ok(json!({"values": values}))
+        })
+    }
+
+    async fn steps(&self, name: &str, steps: Vec<Args>) -> Result<Vec<Value>, Failure> {
+        let mut values = Vec::new();
+        for mut step in steps {
+            let verb = step.text_or_empty("verb")?;
+            let args = Args::new(step.any("args").unwrap_or(json!({})))?;
+            step.end()?;
+            values.push(self.run(name, &verb, args).await?);
+        }
+        Ok(values)
+    }
+
+    async fn dispatch(&self, name: &str, verb: &str, mut args: Args) -> Result<Value, Failure> {
         match verb {
             "golden" => return golden::golden(args),
             "watchNext" => return watches::next(args, &self.watches).await,
             "watchStop" => return watches::stop(args, &self.watches),
             "held" => return locks::held(args, &self.held),
             "unhold" => return locks::unhold(args, &self.held).await,
+            "sleep" => {
+                let time = args.ms("ms")?.unwrap_or_default();
+                args.end()?;
+                tokio::time::sleep(time).await;
+                return Ok(json!({}));
+            }
             "close" => {
                 args.end()?;
                 lock(&self.clients).remove(name);
@@ -92,6 +131,7 @@ impl Driver {
             "download" => files::download(client, args).await,
             "write" => files::write(client, args).await,
             "upload" => upload::upload(client, args).await,
+            "update" => files::update(client, args).await,
             "append" => files::append(client, args).await,
             "patch" => files::patch(client, args).await,
             "setAttributes" => files::set_attributes(client, args).await,
@@ -113,6 +153,7 @@ impl Driver {
             "listLocks" => locks::list(client, args).await,
             "breakLock" => locks::break_lock(client, args).await,
             "hold" => locks::hold(client, args, &self.held).await,
+            "within" => self.within(name, client, args).await,
             _ => history::run(client, verb, args).await,
         }
     }

@@ -28,10 +28,7 @@ impl Failure {
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        match error {
-            Error::Service(error) => Failure::Service(error),
-            other => Failure::other(other),
-        }
+        error.service().map_or_else(|| Failure::other(&error), |it| Failure::Service(Box::new(it.clone())))
     }
 }
 

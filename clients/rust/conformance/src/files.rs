@@ -1,7 +1,7 @@
 use futures_util::{StreamExt, TryStreamExt};
 use safefile::{
     AppendOptions, Client, Condition, CopyOptions, ListOptions, Listed, MakeDirectoryOptions, MoveOptions,
-    PatchOptions, ReadOptions, RemoveOptions, Transaction, WriteOptions,
+    PatchOptions, ReadOptions, RemoveOptions, Transaction, UpdateOptions, WriteOptions,
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -85,6 +85,14 @@ pub async fn write(client: &Client, mut args: Args) -> Done {
     args.end()?;
     let written = client.write_with(&path, content.bytes().await?, options, extras).await?;
     Ok(json!({"result": result(&written)?}))
+}
+
+pub async fn update(client: &Client, mut args: Args) -> Done {
+    let (path, suffix) = (args.text_or_empty("path")?, args.text_or_empty("suffix")?);
+    let options = UpdateOptions::from(change_options(&mut args)?).initial("");
+    args.end()?;
+    client.update_text(&path, |text| Ok(text + &suffix), options).await?;
+    Ok(json!({}))
 }
 
 pub async fn append(client: &Client, mut args: Args) -> Done {

@@ -14,7 +14,7 @@ use crate::options::call_options;
 type Done = Result<Value, Failure>;
 type Held = Mutex<HashMap<String, HeldLock>>;
 
-fn lock_options(args: &mut Args) -> Result<(Vec<LockTarget>, LockOptions), Failure> {
+pub fn lock_options(args: &mut Args) -> Result<(Vec<LockTarget>, LockOptions), Failure> {
     let mut targets = Vec::new();
     for mut target in args.list("targets")? {
         targets.push(LockTarget {

@@ -4,7 +4,7 @@ use tokio::io::AsyncWriteExt;
 
 use super::{Site, address};
 use crate::{
-    ChangeOptions, Client, Error, HeldLock, LockTarget, MoveOptions, Result, Transaction, TreeTransaction, v1,
+    ChangeOptions, Client, Error, HeldLock, LockTarget, MoveOptions, Result, Source, Transaction, TreeTransaction, v1,
 };
 
 fn at_once() -> ChangeOptions {
@@ -67,6 +67,37 @@ async fn others_do_not_get_the_lock_and_learn_whose_it_is() {
     assert_eq!(own_lock_in(&foreign), None);
 
     site.client.locks().release(held.lock_id(), &Default::default()).await.unwrap();
-    assert!(held.scope(own()).await.unwrap_err().is_reason("LOCK_LOST"));
-    held.scope(write(site.client.clone(), site.path("ab"))).await.unwrap();
+    held.scope(own()).await.unwrap();
+}
+
+#[tokio::test]
+#[ignore = "needs a replica"]
+async fn a_task_that_outlives_a_lost_lock_is_fenced_until_it_takes_a_new_one() {
+    let site = Site::new();
+    let (client, path) = (site.client.clone(), site.path("a"));
+    let held = client.locks().hold([site.path("leader")], &Default::default()).await.unwrap();
+    let writer = held.scope(async { client.writer(&path, Default::default()) }).await;
+    let task = held.scope(async move {
+        let (client, path, call) = (&site.client, site.path("a"), Default::default());
+        let action = v1::TreeJobAction::Delete.into();
+        let job = v1::StartTreeJobRequest { path: path.clone(), action, ..Default::default() };
+        let import = v1::ImportHeader { path: site.path("imported"), ..Default::default() };
+        let export = v1::ExportTreeRequest { path: site.directory.clone(), ..Default::default() };
+        let archive = client.export_tree(export, &call).await.unwrap();
+        let errors = [
+            client.write(&path, "stale", Default::default()).await.unwrap_err(),
+            client.pin(&path, 1, &call).await.unwrap_err(),
+            client.tree_jobs().start(job, &call).await.unwrap_err(),
+            client.import_tree(import, Source::reader(archive), &call).await.unwrap_err(),
+        ];
+        assert!(errors.iter().all(|it| it.is_reason("LOCK_LOST")), "{errors:?}");
+        assert_eq!(site.text("a"), "other work");
+        let again = client.locks().hold([site.path("leader")], &Default::default()).await.unwrap();
+        again.scope(client.write(&path, "new", Default::default())).await.unwrap();
+    });
+    client.locks().break_lock(held.lock_id(), "a test", &Default::default()).await.unwrap();
+    client.write(&path, "other work", Default::default()).await.unwrap();
+    assert!(!held.release().await.unwrap());
+    assert!(writer.commit().await.unwrap_err().is_reason("LOCK_LOST"));
+    tokio::spawn(task).await.unwrap();
 }
