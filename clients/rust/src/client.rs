@@ -31,6 +31,8 @@ pub(crate) const PAGE_SIZE: i32 = 1_000;
 #[derive(Clone)]
 pub struct Client {
     pub(crate) caller: Caller,
+    /// The layers around the channel, the innermost first.
+    pub(crate) layers: Vec<Arc<dyn Fn(Channel) -> Channel + Send + Sync>>,
 }
 
 /// An entry of a directory.
@@ -87,7 +89,7 @@ impl Client {
     pub fn with_access(options: ClientOptions, access: Access) -> Result<Self> {
         let channel = connect(options.addresses.clone(), access)?;
         let caller = Caller { channel, options: Arc::new(options), own_locks: Default::default() };
-        Ok(Client { caller })
+        Ok(Client { caller, layers: Vec::new() })
     }
 
     /// The connection for the generated stubs of [`v1`]. Their calls are not repeated, and fail with a

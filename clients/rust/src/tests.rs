@@ -2,9 +2,12 @@
 //! conformance suite does.
 
 mod changes;
+mod channel_options;
 mod environment;
 mod failover;
 mod file_writer;
+mod health;
+mod incidents;
 mod own_locks;
 mod update;
 

@@ -4,11 +4,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
+use opentelemetry::Context;
+use opentelemetry::context::FutureExt;
+use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
 use safefile::{Access, Client, ClientOptions, HeldLock, RetryPolicy, Token};
 use serde_json::{Value, json};
 
 use crate::args::Args;
 use crate::failure::Failure;
+use crate::telemetry::instrumented;
 use crate::watches::Watch;
 use crate::{files, golden, history, locks, recovery, trees, upload, watches};
 
@@ -55,7 +59,7 @@ impl Driver {
             token,
         };
         args.end()?;
-        lock(&self.clients).insert(name.into(), Client::with_access(options, access)?);
+        lock(&self.clients).insert(name.into(), instrumented(Client::with_access(options, access)?));
         Ok(json!({}))
     }
 

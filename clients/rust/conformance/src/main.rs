@@ -12,6 +12,7 @@ mod message;
 mod options;
 mod past;
 mod recovery;
+mod telemetry;
 mod trees;
 mod upload;
 mod watches;
@@ -34,6 +35,7 @@ const LAST_ANSWERS_MAX: Duration = Duration::from_secs(5);
 
 #[tokio::main(worker_threads = 2)]
 async fn main() -> std::io::Result<()> {
+    let telemetry = telemetry::Telemetry::start()?;
     let (answers, mut answered) = unbounded_channel::<Value>();
     let writer = tokio::spawn(async move {
         let mut out = tokio::io::stdout();
@@ -71,6 +73,7 @@ async fn main() -> std::io::Result<()> {
     drop(answers);
     // Ends even if locks and watches are still open.
     timeout(LAST_ANSWERS_MAX, writer).await.ok();
+    telemetry.flush()?;
     std::process::exit(0);
 }
 
