@@ -40,6 +40,7 @@ export const CACHES = {
   records: { what: "decoded journal records", ...inBytes, limit: "recordsCachedBytesMax" },
   // Those that stay longer reach V8's old generation.
   passingRecords: { what: "the records that a pass over a tree has read last", ...inBytes, limit: 6 * MIB },
+  scannedRecords: { what: "the journals, while the index is rebuilt", ...per("change", 600), limit: 200_000 },
   // Without its entry, a file may have to be read whole.
   seenFiles: { what: "attributes of live files", ...per("path", 300, Infinity), limit: "headsCachedMax" },
   batons: { what: "where batons were seen last", ...per("path", 300, Infinity), limit: "headsCachedMax" },

@@ -16,7 +16,7 @@ const PAGE = 500;
  */
 export class ManagedPaths {
   constructor(
-    private readonly index: Pick<Index, "changes" | "missing" | "paths">,
+    private readonly index: Pick<Index, "changes" | "missing" | "paths" | "patiently">,
     private readonly tails: Pick<Tails, "paths">,
     private readonly revisions: Pick<Revisions, "head">,
   ) {}
@@ -76,10 +76,12 @@ export class ManagedPaths {
   }
 
   /** Identifies the present index: it changes with each rebuild and each restart of Redis. */
-  private async building(): Promise<FeedPosition> {
-    const position = await this.index.changes.end();
-    if (position) return position;
-    this.index.missing.emit();
-    throw new IndexUnavailableError();
+  private building(): Promise<FeedPosition> {
+    return this.index.patiently(async () => {
+      const position = await this.index.changes.end();
+      if (position) return position;
+      this.index.missing.emit();
+      throw new IndexUnavailableError();
+    });
   }
 }

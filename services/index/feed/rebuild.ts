@@ -1,8 +1,9 @@
 import { randomUUID } from "node:crypto";
+import { Cache } from "../../memory/cache.js";
 import { batchesOf, eachOf } from "../../model/each.js";
 import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js";
+import { changeOf, type OperationRecord } from "../../model/record.js";
 import { SingleFlight } from "../../model/serial.js";
 import { until } from "../../model/waiting.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
@@ -11,7 +12,9 @@ import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import { type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
+import type { Announced } from "../redis/bounds.js";
 import type { Index } from "../redis/index.js";
+import { type IndexedChange, type IndexedRecord, toIndexed } from "../redis/indexed-record.js";
 import type { Budget } from "./budget.js";
 
 export interface Rebuilt {
@@ -29,6 +32,8 @@ interface Found {
   readonly paths: Map<FilePath, number>;
   /** Up to where each journal was read. */
   readonly read: Map<IncarnationId, Mark>;
+  /** Spares the walk along a chain a second read of each record, which would double the pause of changes. */
+  readonly scanned: Cache<OperationId, IndexedRecord>;
   records: number;
   revisions: number;
 }
@@ -118,7 +123,8 @@ export class Rebuild {
 
   /** Returns undefined when the claim was lost before the old index was removed completely. */
   private async rebuild(claim: string): Promise<Found | undefined> {
-    const found: Found = { paths: new Map(), recorded: new Map(), read: new Map(), records: 0, revisions: 0 };
+    const scanned: Found["scanned"] = new Cache("scannedRecords", { unitsOf: ({ changes }) => changes.length });
+    const found: Found = { scanned, paths: new Map(), recorded: new Map(), read: new Map(), records: 0, revisions: 0 };
     // Reads all journals and packs first: if one cannot be read, this fails while the old index still stands.
     await this.readOn(found);
     const { isBounded } = this.index.coverage;
@@ -130,7 +136,7 @@ export class Rebuild {
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);
     await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
-      const indexed = await this.indexPath(path, lowest, found.recorded.get(path));
+      const indexed = await this.indexPath(path, lowest, found);
       found.revisions += indexed;
     });
     const { packed } = this.journals;
@@ -154,6 +160,7 @@ export class Rebuild {
         at = scanned.next;
         found.records += 1;
         if (scanned.type !== "operation") continue;
+        found.scanned.set(scanned.record.operation, toIndexed(scanned.record));
         for (const { path, revision } of scanned.record.changes) {
           found.paths.set(path, Math.min(revision, found.paths.get(path) ?? revision));
           found.recorded.set(path, scanned.record.operation);
@@ -172,18 +179,18 @@ export class Rebuild {
   }
 
   /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
-  private async indexPath(path: FilePath, lowest: number, recorded?: OperationId): Promise<number> {
+  private async indexPath(path: FilePath, lowest: number, found: Found): Promise<number> {
     let revisions = 0;
-    for await (const batch of batchesOf(this.chain(path, lowest, recorded), BATCH)) {
-      for (const record of batch) revisions += changeOf(record, path)?.external ? 2 : 1;
-      await this.index.reapply(batch.map((each) => onlyPath(each, path)));
+    for await (const batch of batchesOf(this.chain(path, lowest, found), BATCH)) {
+      for (const { change } of batch) revisions += change.revision - change.baseRevision;
+      await this.index.reapply(batch.map(({ record, change }) => ({ ...record, changes: [change] })));
     }
     return revisions;
   }
 
   /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
-  private async *chain(path: FilePath, lowest: number, recorded?: OperationId): AsyncGenerator<OperationRecord> {
-    const baton = await this.batons.look(path, () => recorded);
+  private async *chain(path: FilePath, lowest: number, found: Found): AsyncGenerator<Announced> {
+    const baton = await this.batons.look(path, () => found.recorded.get(path));
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
     if (baton && !isFinished(baton) && !isWaiting(baton) && (await this.resolver.hasCommitted(baton.owner))) {
@@ -191,12 +198,20 @@ export class Rebuild {
       // The operation may only have checked this path.
       if (record && changeOf(record, path)) operation = baton.owner;
     }
-    for (let at = await this.heads.lastOf(path, operation); at; at = await this.heads.before(at.change)) {
-      yield at.record;
+    let at: Announced | undefined = await this.heads.lastOf(path, operation);
+    for (; at; at = this.scannedBase(at.change, found) ?? (await this.heads.before(at.change))) {
+      yield at;
       const { baseRevision, baseOperation } = at.change;
       if (baseOperation === NO_OPERATION || (baseRevision < lowest && this.journals.packed.mayHave(baseOperation)))
         return;
     }
+  }
+
+  /** Never a record that is packed by now, since retention may have removed it. */
+  private scannedBase({ path, baseOperation, baseRevision }: IndexedChange, { scanned }: Found): Announced | undefined {
+    const record = scanned.peek(baseOperation);
+    const change = record?.changes.find((each) => each.path === path && each.revision === baseRevision);
+    return record && change && !this.journals.packed.mayHave(baseOperation) ? { record, change } : undefined;
   }
 }
 

@@ -78,7 +78,7 @@ export class Tails {
   async paths(): Promise<Set<FilePath>> {
     const found = new Set<FilePath>();
     await eachOf(await this.journals.incarnations(), this.parallel, async (incarnation) => {
-      const watermark = await this.index.patiently(() => this.index.watermark(incarnation));
+      const watermark = await this.index.watermark(incarnation);
       if (this.journals.endsAt(incarnation, watermark)) return;
       const last = await this.checkpoints.read(incarnation);
       const isNear = last && last.at.sequence <= watermark;

@@ -1,6 +1,6 @@
 import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
-import type { OperationRecord, PathChange } from "../../model/record.js";
 import { BRIDGE, COVER, RELEASE, RELEASE_UNCHANGED, TEND } from "./bounds-scripts.js";
+import type { IndexedChange, IndexedRecord } from "./indexed-record.js";
 import type { Line } from "./line.js";
 import { CHUNK } from "./scripts.js";
 
@@ -23,8 +23,8 @@ export interface Range {
 }
 
 export interface Announced {
-  readonly record: OperationRecord;
-  readonly change: PathChange;
+  readonly record: IndexedRecord;
+  readonly change: IndexedChange;
 }
 
 /** Ranges in one script call: Redis serves no other client meanwhile. */

@@ -3,7 +3,6 @@ import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
 import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { byBytes, type FilePath, pathHash } from "../../model/path.js";
-import type { OperationRecord } from "../../model/record.js";
 import { retry } from "../../model/waiting.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../storage/journal/packed.js";
@@ -11,6 +10,7 @@ import { Bounds } from "./bounds.js";
 import { ChangesReader, ChangesTail, runOf } from "./changes.js";
 import { Coverage } from "./coverage.js";
 import { unpackOperation } from "./entry.js";
+import type { IndexedRecord } from "./indexed-record.js";
 import { Line } from "./line.js";
 import { type Known, LookUps } from "./look-ups.js";
 import { Pieces } from "./pieces.js";
@@ -158,18 +158,18 @@ export class Index {
    * Indexes committed operations, then moves the watermark. If Redis has lost batches that it had received, the
    * watermark stays, and is returned.
    */
-  async apply(records: readonly OperationRecord[], watermark?: Watermark): Promise<number | undefined> {
+  async apply(records: readonly IndexedRecord[], watermark?: Watermark): Promise<number | undefined> {
     const stands = await this.announce(records, this.limits.changesKeptMax, watermark);
     return stands >= 0 ? stands : undefined;
   }
 
   /** Like `apply`, for a rebuild. It adds nothing to the log of changes: a rebuild starts a new log when it ends. */
-  async reapply(records: readonly OperationRecord[]): Promise<void> {
+  async reapply(records: readonly IndexedRecord[]): Promise<void> {
     await this.announce(records, 0, undefined);
   }
 
   /** Like `apply`, for `Coverage`, which cannot bridge before it has ended. */
-  async applyPacked(receipts: readonly OperationRecord[]): Promise<void> {
+  async applyPacked(receipts: readonly IndexedRecord[]): Promise<void> {
     await this.announce(receipts, this.limits.changesKeptMax, undefined, false);
   }
 
@@ -178,7 +178,7 @@ export class Index {
    * repeating them does no harm.
    */
   private async announce(
-    records: readonly OperationRecord[],
+    records: readonly IndexedRecord[],
     changesKeptMax: number,
     watermark: Watermark | undefined,
     bridges = true,

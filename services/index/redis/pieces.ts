@@ -1,8 +1,8 @@
 import { ownedId } from "../../model/owned-id.js";
 import { pathHash } from "../../model/path.js";
-import type { OperationRecord } from "../../model/record.js";
 import type { Announced } from "./bounds.js";
 import { packOperation } from "./entry.js";
+import type { IndexedRecord } from "./indexed-record.js";
 
 /** What one script call takes: Redis serves no other client meanwhile. */
 const CHANGES_MAX = 256;
@@ -17,7 +17,7 @@ export class Pieces {
   /** Request ids that expire within one period leave Redis together. */
   private readonly periodMs: number;
 
-  constructor(records: readonly OperationRecord[], requestIdKeepMs: number) {
+  constructor(records: readonly IndexedRecord[], requestIdKeepMs: number) {
     this.periodMs = Math.max(1, Math.ceil(requestIdKeepMs / 2));
     // A capture has no request id.
     this.requests = records
