@@ -31,9 +31,12 @@ exceptions:
   - why: The caller fills in the generated message.
     clients: [python, java]
     fields: [FileEdit, Point]
+  - why: The caller fills in the generated message.
+    clients: [go]
+    fields: [ListIncidentsRequest]
   - why: "`start_job` takes the generated message."
     clients: [rust]
-    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers, StartRestoreRequest.lock_id]
+    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers]
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, python, java, rust]
     fields:
@@ -41,8 +44,6 @@ exceptions:
         WriteFilesRequest,
         AdoptFileRequest,
         RebuildIndexRequest,
-        ListIncidentsRequest,
-        CloseIncidentRequest,
         CheckExcludesRequest,
       ]
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
@@ -72,6 +73,7 @@ exceptions:
       - ListRevisionsRequest.page_token
       - ListRestoresRequest.page_token
       - ListLocksRequest.page_token
+      - ListIncidentsRequest.page_token
       - ListCapturesRequest.page_token
       - ListTreeJobsRequest.page_token
       - ListPastRequest.page_token
@@ -134,7 +136,7 @@ builders:
   python:
     StartRestoreRequest: [requests.start_restore(]
   java:
-    StartRestoreRequest: [public RestoreOptions, given.request.]
+    StartRestoreRequest: [public RestoreOptions, given.request., static Message withLocks]
   rust:
     UploadFileRequest: [Part::Header(self.header]
     TreeOperation: [self.step(path]

@@ -235,7 +235,7 @@ test("the only replica of a volume answers reads while it drains, and refuses ch
   await two.stop();
   await hold(world);
   void first.raw.send(ask(file.writeFile, { path: "held.txt", data: LARGE }));
-  await someoneWaits(world);
+  await someoneWaits({ ...world, second: first });
   one.signal("SIGTERM");
   while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
   const refused = await first.raw.send(ask(file.writeFile, { path: "new.txt", data: Buffer.from("new") }));

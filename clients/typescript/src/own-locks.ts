@@ -55,10 +55,14 @@ export class OwnLocks {
     const scoped = this.#scoped.get(lockId);
     this.#held.delete(lockId);
     this.#scoped.delete(lockId);
-    if (scoped) scoped.isReleased = !isExpired;
-    const wasHeld = await release();
-    if (scoped && !wasHeld) scoped.isReleased = false;
-    return wasHeld;
+    // Only the answer shows a lock that was broken, so the lock fences its scope until then.
+    let wasHeld = true;
+    try {
+      wasHeld = await release();
+      return wasHeld;
+    } finally {
+      if (scoped) scoped.isReleased = wasHeld && !isExpired;
+    }
   }
 
   /** Notes that a lock is lost, so that no release takes it out of its scope. */
@@ -93,6 +97,7 @@ export class OwnLocks {
     const locks = scope.filter(({ lock, isReleased }) => !isReleased && isOn(lock, volume)).map(({ lock }) => lock);
     const passed =
       locks.find((lock) => paths.some((path) => allowsChange(lock, path))) ??
+      locks.find((lock) => paths.some((path) => isExclusiveBelow(lock, path))) ??
       // A change that passed a shared lock could alter what that lock keeps unchanged.
       locks.find((lock) => targetsOf(lock).every(({ mode }) => mode !== LockMode.SHARED));
     const lockId = named ?? passed?.lockId;
@@ -142,5 +147,7 @@ const isBelow = (path: string, directory: string): boolean => directory === "" |
 const targetsOf = ({ targets }: Lock) => targets.flatMap(({ target }) => target ?? []);
 const covers = (target: LockTarget, path: string): boolean =>
   target.path === path || (target.scope === LockScope.SUBTREE && isBelow(path, target.path));
+const isExclusiveBelow = (lock: Lock, directory: string): boolean =>
+  targetsOf(lock).some(({ mode, path }) => mode !== LockMode.SHARED && isBelow(path, directory));
 const allowsChange = (lock: Lock, path: string): boolean =>
   targetsOf(lock).some((target) => target.mode !== LockMode.SHARED && covers(target, path));

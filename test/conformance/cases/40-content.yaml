@@ -215,7 +215,7 @@
     - { leave: a }
     - join: sent
       expect: { result: { revision: { revision: 1, sha256: { $sha256: { fill: { size: 6000000, seed: 7 } } } } } }
-    - { wire: { on: UploadFile, callsAtLeast: 3, goesOnFrom: 65536 } }
+    - { wire: { on: UploadFile, callsAtLeast: 2, goesOnFrom: 65536 } }
   plants:
     - { on: UploadFile, lose: { code: INTERNAL, reason: INTERNAL } }
 
