@@ -2,7 +2,7 @@
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Status } from "#rpc/status_pb.js";
-import type { JobLogEntry, JobRequest, JobView } from "../jobs/job.js";
+import { hasEnded, incompleteOf, type JobKind, type JobLogEntry, type JobRequest, type JobView } from "../jobs/job.js";
 import { isJobId } from "../jobs/job-store.js";
 import type { Jobs, MayFollow } from "../jobs/jobs.js";
 import { errorOf, type StoredError } from "../jobs/stored-error.js";
@@ -12,7 +12,7 @@ import { checkPageSize } from "./grpc/fields.js";
 import { fromPageToken, refuseToken, toPageToken } from "./grpc/page-token.js";
 import type { Rights } from "./grpc/rights.js";
 import { shownStored } from "./grpc/shown.js";
-import { toStatus } from "./grpc/status.js";
+import { toIncompleteStatus, toStatus } from "./grpc/status.js";
 
 /** One page of the jobs of a kind, newest first. */
 export async function jobPage<Request extends JobRequest, Entry extends JobLogEntry, Desc extends DescMessage>(
@@ -55,6 +55,21 @@ export const toJobFields = ({ job, status }: JobView<JobRequest, JobLogEntry>, r
   identity: job.request.identity,
   takeovers: status.takeovers,
 });
+
+/** The fields of every kind's progress that say whether the job has done all. */
+export function toCompletion<Request, Entry extends JobLogEntry>(
+  kind: JobKind<Request, Entry>,
+  view: JobView<Request, Entry>,
+  rights: Rights,
+): { complete: boolean; incompleteError?: Status } {
+  const { job, status } = view;
+  const incomplete = incompleteOf(kind, view);
+  if (!incomplete) return { complete: hasEnded(status) };
+  const failure = status.error && shownStored(errorOf(status.error), rights);
+  const message = failure ? `${incomplete.sentence} Its last step failed: ${failure.message}` : incomplete.sentence;
+  const metadata = { job_id: job.id, cause: incomplete.cause, ...(failure && { failure_reason: failure.reason }) };
+  return { complete: false, incompleteError: toIncompleteStatus(message, metadata) };
+}
 
 export const toShownError = (error: StoredError, rights: Rights): Status =>
   toStatus(shownStored(errorOf(error), rights));

@@ -63,4 +63,10 @@ export const CAPTURES: jobs.JobKind<CaptureRequest, CaptureEntry> = {
   firstEntry: ({ creator, request }) => ({
     status: { ...begunBy(creator), progress: { ...NO_COUNTS, state: "RUNNING", counting: !request.isScheduled } },
   }),
+  incomplete({ status: { progress } }) {
+    if (progress.state === "SUCCEEDED") return undefined;
+    const entries = `${progress.entriesFailed} ${progress.entriesFailed === 1 ? "entry" : "entries"}`;
+    const sentence = `${entries} could not be captured; all others are protected. Remove the cause, or exclude them.`;
+    return { cause: "paths_failed", sentence };
+  },
 };

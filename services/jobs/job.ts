@@ -37,7 +37,7 @@ export interface Job<Request = JobRequest> extends Order<Request> {
 
 /**
  *     RUNNING           a replica works on it, or it waits for a takeover
- *     SUCCEEDED         everything is done
+ *     SUCCEEDED         it has reached every path; `incompleteOf` says whether all is done
  *     PARTIALLY_FAILED  as SUCCEEDED, except for some paths
  *     CANCELLED         a caller stopped it
  *     FAILED            it could not go on, for the reason in `error`
@@ -69,8 +69,15 @@ export interface JobView<Request = JobRequest, Entry extends JobLogEntry = JobLo
   readonly status: Entry["status"];
 }
 
+/** Why a job that has ended has not done all. errors.proto lists the causes. */
+export interface Incomplete {
+  readonly cause: "cancelled" | "failed" | "paths_failed" | "paths_left" | "hard_links_not_kept" | "nothing_selected";
+  /** It names no path, since a caller may follow a job without the right to read all of its paths. */
+  readonly sentence: string;
+}
+
 /** How one kind of job differs from the others on the volume. */
-export interface JobKind<Request, Entry> {
+export interface JobKind<Request, Entry extends JobLogEntry> {
   /** The name of its task, such as "restore". Its plural, with hyphens for spaces, is the directory below `.safefile/`. */
   readonly noun: TaskName;
   /** The ErrorReason of its errors, and the key of the job's id in their metadata. */
@@ -82,9 +89,11 @@ export interface JobKind<Request, Entry> {
   readonly whereIds: string;
   /** Entry 0, which is not stored. */
   firstEntry(job: Job<Request>): Entry;
+  /** What a job has left undone although it was neither cancelled nor stopped by a failure. */
+  incomplete?(view: JobView<Request, Entry>): Incomplete | undefined;
 }
 
-export type JobWords = Omit<JobKind<never, unknown>, "firstEntry">;
+export type JobWords = Omit<JobKind<never, JobLogEntry>, "firstEntry" | "incomplete">;
 
 export class JobError extends SafeOperationError {
   constructor(kind: JobWords, id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
@@ -100,3 +109,14 @@ export class JobError extends SafeOperationError {
 export const begunBy = (runner: IncarnationId) => ({ entry: 0, runner, takeovers: 0, fruitless: 0 });
 
 export const hasEnded = ({ progress }: JobStatus): boolean => progress.state !== "RUNNING";
+
+/** Decides whether a job has done all. Undefined if it has, and while it runs. */
+export function incompleteOf<Request, Entry extends JobLogEntry>(
+  kind: JobKind<Request, Entry>,
+  view: JobView<Request, Entry>,
+): Incomplete | undefined {
+  const { state } = view.status.progress;
+  if (state === "CANCELLED") return { cause: "cancelled", sentence: `The ${kind.noun} was cancelled. ${kind.kept}.` };
+  if (state === "FAILED") return { cause: "failed", sentence: `The ${kind.noun} could not go on. ${kind.kept}.` };
+  return state === "RUNNING" ? undefined : kind.incomplete?.(view);
+}

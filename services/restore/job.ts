@@ -48,6 +48,9 @@ export type RestoreProgress = typeof NO_COUNTS &
     directoryTimesNotKept?: number;
     /** A few of them. */
     undatedPaths?: readonly string[];
+    /** The most that was done or staged at any time. */
+    filesProcessed?: number;
+    bytesProcessed?: number;
     remainingMs?: number | undefined;
   };
 
@@ -84,7 +87,33 @@ export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
   smaller: "restore smaller trees",
   whereIds: "use the id that StartRestore returned. Restores are kept for 30 days",
   firstEntry: (job) => ({ status: firstStatus(job), done: [], items: [] }),
+  incomplete,
 };
+
+/** Owners and times of directories do not count: without root, no second run could restore them. */
+function incomplete({ job, status }: JobView): jobs.Incomplete | undefined {
+  const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0 } = status.progress;
+  const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
+  if (filesFailed > 0) {
+    const advice = "Remove the causes, then run it again to do what is left.";
+    const sentence = `${files(filesFailed)} could not be restored and did not change. ${advice}`;
+    return { cause: "paths_failed", sentence };
+  }
+  if (filesLeft > 0) {
+    const verb = job.request.dryRun ? "would be" : filesLeft === 1 ? "was" : "were";
+    return { cause: "paths_left", sentence: `${files(filesLeft)} ${verb} left alone; the job names the reasons.` };
+  }
+  if (hardLinksNotKept > 0) {
+    const advice = "Remove the cause, then restore the names together to link them.";
+    const sentence = `All contents are back, but ${files(hardLinksNotKept)} could not be hard-linked. ${advice}`;
+    return { cause: "hard_links_not_kept", sentence };
+  }
+  if (filesTotal > 0) return undefined;
+  const sentence = job.request.undo
+    ? "Nothing to take back: no such change was made, or each is undone already."
+    : "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point.";
+  return { cause: "nothing_selected", sentence };
+}
 
 /** The request ids of a job's changes begin with this. The place of the step or the transaction in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;

@@ -51,6 +51,13 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     }
   }
 
+  /** Notes how much the transaction under way has staged. If it fails, the counts stay until its steps catch up. */
+  staged(files: number, bytes: number): void {
+    const { progress } = this;
+    progress.filesProcessed = Math.max(progress.filesProcessed ?? 0, progress.filesDone + files);
+    progress.bytesProcessed = Math.max(progress.bytesProcessed ?? 0, progress.bytesDone + bytes);
+  }
+
   /** Waits while the log is too far behind. */
   async keepUp(): Promise<void> {
     // Early, so that the runner need not wait. A failure that lasts shows with a later entry.
@@ -64,7 +71,8 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   }
 
   protected override hasNews(): boolean {
-    return this.done.length > 0 || this.progress.filesExamined !== this.status.progress.filesExamined;
+    const hasMoved = (count: keyof RestoreProgress) => this.progress[count] !== this.status.progress[count];
+    return this.done.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
   }
 
   /** Only a step takes the job further: each runner examines the files anew. */

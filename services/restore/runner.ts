@@ -68,7 +68,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
-    return recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    const { filesFailed, filesLeft } = recorder.progress;
+    // The command `restore` up to version 0.4.0 reports files that were left alone only in the state SUCCEEDED.
+    return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
@@ -180,7 +182,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async carryOut(restoring: Restoring): Promise<void> {
     // A drain lets the changes under way finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
-    const transacting = new Transacting(this.dependencies, this.job, restoring);
+    const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
+      this.recorder.staged(files, bytes),
+    );
     const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
     this.recorder.begin([...this.open.values()]);
     const groupOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);

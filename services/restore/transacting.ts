@@ -41,6 +41,7 @@ export class Transacting {
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly restoring: Restoring,
+    private readonly onStaged: (files: number, bytes: number) => void,
   ) {}
 
   /**
@@ -57,11 +58,14 @@ export class Transacting {
     const { restoreGroupMin } = dependencies.limits;
     if (steps.length < restoreGroupMin || (isBulk ? this.rests.left : this.rests.left--) > 0) return new Map();
     const intents = await this.intentsOf(steps);
+    const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
+    const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const onStaged = (share: number) => this.onStaged(Math.round(share * counted.length), Math.round(share * bytes));
     for (let repeats = 0; intents.size >= restoreGroupMin; repeats++) {
       let receipt: Receipt;
       try {
         receipt = await restoring.withRetries(
-          () => this.submit(transaction, [...intents.values()], signal),
+          () => this.submit(transaction, [...intents.values()], signal, onStaged),
           signal,
           false,
         );
@@ -96,7 +100,12 @@ export class Transacting {
     return await restoring.readyIntents(steps.filter((step) => !isSingle(step)));
   }
 
-  private async submit(transaction: number, intents: TreeIntent[], signal: AbortSignal): Promise<Receipt> {
+  private async submit(
+    transaction: number,
+    intents: TreeIntent[],
+    signal: AbortSignal,
+    onStaged: (share: number) => void,
+  ): Promise<Receipt> {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
@@ -104,8 +113,12 @@ export class Transacting {
     const giveUp = () =>
       late.abort(new SafeOperationError("RECOVERY_RESTORE", "CANCELLED", "A transaction took too long."));
     const timer = setTimeout(giveUp, waitMs);
-    // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
-    const onProgress = ({ stage }: LargeProgress) => stage === "execute" && restoring.standing && clearTimeout(timer);
+    const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
+      if (stage !== "execute") return;
+      // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
+      if (restoring.standing) clearTimeout(timer);
+      if (doneCount > 0) onStaged(doneCount / pathCount);
+    };
     const requestId = transactionIdOf(job, transaction);
     try {
       const { receipt } = await dependencies.submit({

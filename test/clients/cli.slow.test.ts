@@ -296,7 +296,7 @@ test("a restore is watched to its end, and its state determines the exit code", 
     ["started", "item", "end"],
   );
   assert.equal(events[2]!.state, "partially_failed");
-  assert.match(JSON.parse(partly.stderr).error.message, /1 file could not be restored/);
+  assert.match(JSON.parse(partly.stderr).error.message, /not complete \(paths_failed\)/);
 
   const started = await run("restore", "t", "--as-of", "1h", "--no-watch");
   assert.equal(started.code, 0);

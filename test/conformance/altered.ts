@@ -1,4 +1,12 @@
-import { type DescMessage, fromBinary, fromJson, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
+import {
+  createRegistry,
+  type DescMessage,
+  fromBinary,
+  fromJson,
+  type JsonValue,
+  toBinary,
+  toJson,
+} from "@bufbuild/protobuf";
 import { anyPack, anyUnpack } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 import { ErrorInfoSchema, RetryInfoSchema } from "#rpc/error_details_pb.js";
@@ -6,15 +14,19 @@ import { type Status, StatusSchema } from "#rpc/status_pb.js";
 import type { Fault, SaidStatus } from "./fault.js";
 
 export const DETAILS_KEY = "grpc-status-details-bin";
+const registry = createRegistry(ErrorInfoSchema.file);
 
 /** Returns the messages that are sent in place of this one. */
 export function alteredMessages(schema: DescMessage, bytes: Buffer, { set, drop, repeat }: Fault): readonly Buffer[] {
   if (set === undefined && drop === undefined && repeat === undefined) return [bytes];
-  const json = toJson(schema, fromBinary(schema, bytes), { alwaysEmitImplicit: true }) as Record<string, JsonValue>;
+  const json = toJson(schema, fromBinary(schema, bytes), { alwaysEmitImplicit: true, registry }) as Record<
+    string,
+    JsonValue
+  >;
   if (drop !== undefined && drop in json) return [];
   const copies = repeat !== undefined && repeat in json ? 2 : 1;
   for (const [name, value] of Object.entries(set ?? {})) assign(json, name.split("."), value as JsonValue);
-  const altered = Buffer.from(toBinary(schema, fromJson(schema, json)));
+  const altered = Buffer.from(toBinary(schema, fromJson(schema, json, { registry })));
   return Array.from({ length: copies }, () => altered);
 }
 

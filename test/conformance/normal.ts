@@ -1,4 +1,4 @@
-import { type DescMessage, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
+import { createRegistry, type DescMessage, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
 import { CaptureScheduleSchema, CaptureSchema, GetStatusResponseSchema } from "#gen/capture_service_pb.js";
 import { FileInfoSchema, MutationResultSchema, RevisionSchema } from "#gen/common_pb.js";
 import { LeftOutEntrySchema, TransactionItemSchema, WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
@@ -15,6 +15,7 @@ import {
   MirrorSchema,
   PruneMirrorResponseSchema,
   PurgeRevisionsResponseSchema,
+  RestoreProgressSchema,
   RestoreSchema,
   RetentionPolicySchema,
   VerifyMirrorResponseSchema,
@@ -23,7 +24,10 @@ import {
 } from "#gen/recovery_service_pb.js";
 import { CreateSnapshotResponseSchema, SnapshotSchema } from "#gen/snapshot_service_pb.js";
 import { TreeJobSchema } from "#gen/tree_service_pb.js";
+import { ErrorInfoSchema } from "#rpc/error_details_pb.js";
 import { OperationRecordSchema } from "../../services/gen/safefile/storage/v1/storage_pb.js";
+
+const registry = createRegistry(ErrorInfoSchema.file);
 
 const SCHEMAS: Readonly<Record<string, DescMessage>> = {
   file: FileInfoSchema,
@@ -35,6 +39,7 @@ const SCHEMAS: Readonly<Record<string, DescMessage>> = {
   sourceRevision: RevisionSchema,
   items: TransactionItemSchema,
   restore: RestoreSchema,
+  progress: RestoreProgressSchema,
   restores: RestoreSchema,
   policies: RetentionPolicySchema,
   lock: LockSchema,
@@ -101,5 +106,5 @@ export function normal(verb: string, value: Readonly<Record<string, unknown>>): 
 }
 
 function same(schema: DescMessage, value: unknown): unknown {
-  return toJson(schema, fromJson(schema, value as JsonValue), { alwaysEmitImplicit: true });
+  return toJson(schema, fromJson(schema, value as JsonValue, { registry }), { alwaysEmitImplicit: true, registry });
 }

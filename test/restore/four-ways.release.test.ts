@@ -43,7 +43,8 @@ async function filesIn(directory: string): Promise<Files> {
 
 /** The paths below `top` that a job has left. Fails if any has failed. */
 function leftBy({ lines, state }: Awaited<ReturnType<typeof run>>, top: string): string[] {
-  assert.equal(state, "SUCCEEDED", lines.join());
+  assert.match(`${state}`, /^(SUCCEEDED|PARTIALLY_FAILED)$/);
+  assert.ok(!lines.some((line) => line.startsWith("FAILED ")), lines.join());
   return lines.flatMap((line) => (line.startsWith("LEFT ") ? line.slice(`LEFT ${top}/`.length) : []));
 }
 

@@ -40,7 +40,7 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
     limits: { lockWaitMs, restoreGroupMin: 2 },
   } as unknown as RestoreDependencies;
   const restoring = new Restoring(dependencies, JOB, undefined, true);
-  const transacting = new Transacting(dependencies, JOB, restoring);
+  const transacting = new Transacting(dependencies, JOB, restoring, () => undefined);
   const carryOutTransaction = async () => [...(await transacting.carryOut(0, steps, NEVER)).values()];
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
   return { root: world.root, steps, restoring, carryOutTransaction, revisions };

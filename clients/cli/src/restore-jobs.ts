@@ -75,7 +75,8 @@ export function restoreDocument(restore: Restore) {
 
 function lineOf(restore: Restore): string {
   const { restoreId, request, progress, createTime } = restore;
-  const state = nameOf(RestoreState, progress?.state ?? 0).padEnd(16);
+  const isShort = progress?.state === RestoreState.SUCCEEDED && progress.incompleteError;
+  const state = (isShort ? "incomplete" : nameOf(RestoreState, progress?.state ?? 0)).padEnd(16);
   const files = `${progress?.filesDone}/${progress?.filesTotal}`.padStart(13);
   return `${restoreId}  ${timeText(createTime)}  ${state}${files}  ${kindOf(restore)}${request?.dryRun ? " (dry run)" : ""} ${shownName(request?.path || ".")}`;
 }

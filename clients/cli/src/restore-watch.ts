@@ -1,4 +1,4 @@
-import { type RestoreItem, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
+import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { type Counts, Progress } from "./progress.js";
@@ -20,7 +20,11 @@ export async function followJob(
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
       last = event.value;
-      await bar.update(countsOf(last));
+      await bar.update({
+        ...countsOf(last),
+        filesDone: Number(last.filesProcessed),
+        bytesDone: Number(last.bytesProcessed),
+      });
     }
   } catch (error) {
     if (signal.aborted) throw new CliError(`The ${label} goes on without you; ${again}.`);
@@ -36,17 +40,35 @@ export async function followJob(
 }
 
 /** Throws, with the cause, unless the job has come to all of its files. */
-export async function checkComplete(
+export async function checkFinished(
   { client, signal }: CommandContext,
   restoreId: string,
-  { state }: RestoreProgress,
+  last: RestoreProgress,
 ): Promise<void> {
-  if (state === RestoreState.SUCCEEDED || state === RestoreState.PARTIALLY_FAILED) return;
-  const rest = "files it had not reached are as they were.";
-  if (state === RestoreState.CANCELLED) throw new CliError(`The restore was cancelled; ${rest}`, EXIT.failed);
-  // An older replica does not tell the cause.
-  const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
-  throw new CliError(`The restore could not go on; ${rest} ${found?.error?.message ?? ""}`.trim(), EXIT.failed);
+  if (last.state === RestoreState.SUCCEEDED || last.state === RestoreState.PARTIALLY_FAILED) return;
+  // A replica up to version 0.4.0 has the failure only in the job, and an even older one nowhere.
+  const found = last.incompleteError
+    ? undefined
+    : await client.getRestore(restoreId, { signal }).catch(() => undefined);
+  checkComplete(restoreId, last, { failed: found?.error?.message });
+}
+
+const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {
+  paths_left: EXIT.partial,
+  hard_links_not_kept: EXIT.partial,
+  nothing_selected: EXIT.notFound,
+};
+
+/** Throws what the service says of a job that has not done all, followed by the command's advice for that cause. */
+export function checkComplete(
+  restoreId: string,
+  last: RestoreProgress,
+  advice: Readonly<Record<string, string | undefined>>,
+): void {
+  const error = restoreError(restoreId, last);
+  if (!error) return;
+  const { cause = "" } = error.metadata;
+  throw new CliError(`${error.message} ${advice[cause] ?? ""}`.trim(), EXITS[cause] ?? EXIT.failed);
 }
 
 export const countsOf = (progress: RestoreProgress): Counts => ({

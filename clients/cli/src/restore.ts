@@ -12,7 +12,7 @@ import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { Reasons } from "./reasons.js";
-import { checkComplete, followJob } from "./restore-watch.js";
+import { checkComplete, checkFinished, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
 import { treeExcludes } from "./tree-excludes.js";
 
@@ -125,25 +125,12 @@ export async function watchRestore(
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
   if (hasChanges && !dryRun) output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
-  await checkComplete(context, restoreId, last);
+  await checkFinished(context, restoreId, last);
   if (hasChanges && isPlan) output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
-  if (last.state !== RestoreState.SUCCEEDED) {
-    const advice = "Remove the causes named above, then run it again to do what is left.";
-    throw new CliError(
-      `${count(Number(last.filesFailed), "file")} could not be restored and did not change. ${advice}`,
-      EXIT.failed,
-    );
-  }
-  if (last.filesTotal === 0n) throw new CliError(NOTHING, EXIT.notFound);
-  if (last.filesLeft > 0n) throw new CliError(leftSentence(Number(last.filesLeft)), EXIT.partial);
-  checkHardLinks(last);
-}
-
-/** Throws if a hard link has come back as a copy. Unlike an owner or a directory's time, a link needs no root. */
-export function checkHardLinks({ hardLinksNotKept }: RestoreProgress): void {
-  if (hardLinksNotKept === 0n) return;
-  const what = `All contents are back, but ${count(Number(hardLinksNotKept), "name")} of ${hardLinksNotKept === 1n ? "a file with hard links is a copy" : "files with hard links are copies"}`;
-  throw new CliError(`${what}. Remove the cause, then restore the names together to link them.`, EXIT.partial);
+  checkComplete(restoreId, last, {
+    nothing_selected:
+      "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",
+  });
 }
 
 /** False when the replica does not tell: an older one cannot, and the watch reports any other failure. */
@@ -153,10 +140,6 @@ async function isDryRun({ client, signal }: CommandContext, restoreId: string): 
 }
 
 export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";
-
-const NOTHING =
-  "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point. " +
-  "`safefile log` shows since when a file has revisions; --include takes names relative to the path.";
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {
   const [done, planned] = VERBS[item.action] ?? [
@@ -205,7 +188,3 @@ export function summary(progress: RestoreProgress, dryRun: boolean): string {
   if (progress.filesFailed > 0n) parts.push(`${progress.filesFailed} failed`);
   return `${parts.join(", ")}; ${sizeText(Number(progress.bytesDone))}`;
 }
-
-/** The last line of a restore that left files alone. */
-const leftSentence = (files: number): string =>
-  `${files} ${files === 1 ? "file was" : "files were"} left alone, named above with the reason. All others are as they were at that point.`;

@@ -142,6 +142,7 @@ export function resultDocument(result: MutationResult) {
 export function progressDocument(progress: RestoreProgress) {
   return {
     state: nameOf(RestoreState, progress.state),
+    ...(progress.incompleteError && { incomplete: progress.incompleteError.message }),
     filesTotal: Number(progress.filesTotal),
     filesDone: Number(progress.filesDone),
     filesRestored: Number(progress.filesRestored),

@@ -28,8 +28,8 @@ export async function inBatches(context: CommandContext, work: TreeWork, flags: 
 export async function watchTreeJob(context: CommandContext, jobId: string): Promise<void> {
   const { output } = context;
   const job = await follow(context, jobId);
-  const { state, batchesDone } = job.progress ?? {};
-  const isDone = state === TreeJobState.SUCCEEDED;
+  const { state, batchesDone, incompleteError } = job.progress ?? {};
+  const isDone = !incompleteError && state === TreeJobState.SUCCEEDED;
   await output.item({ event: "end", ...treeJobDocument(job) }, isDone ? resultOf(output, job) : undefined);
   output.warn(job.progress?.warnings);
   if (isDone) return;

@@ -1,5 +1,5 @@
 /** What a program does with Safefile, in six parts. The example of every client does the same. */
-import { isReason, RestoreState, RevisionKind, SafefileClient } from "@safefile/client";
+import { isReason, RevisionKind, SafefileClient } from "@safefile/client";
 
 const directory = process.env.SAFEFILE_DIRECTORY ?? "example";
 using client = new SafefileClient({ address: process.env.SAFEFILE_ADDRESS ?? "127.0.0.1:7420" });
@@ -59,11 +59,11 @@ console.log(`upload: broke off, ${wentOn ? "went on" : "began anew"}, ${uploaded
 // [restore]
 await client.remove(`${directory}/tree`, { recursive: true });
 const point = { operation: result.operationId };
-const { restoreId } = await client.startRestore(`${directory}/tree`, { tree: true, asOf: point });
-for await (const { event } of client.watchRestore(restoreId)) {
-  if (event.case !== "progress") continue;
-  const { state, filesDone, filesTotal, bytesDone } = event.value;
-  console.error(`${filesDone} of ${filesTotal} files, ${bytesDone} bytes`);
-  if (state === RestoreState.SUCCEEDED) console.log(`restore: ${filesDone} of ${filesTotal} files, SUCCEEDED`);
-}
+// This throws JOB_INCOMPLETE unless every file is back.
+const { progress } = await client.runRestore(`${directory}/tree`, {
+  tree: true,
+  asOf: point,
+  onProgress: ({ filesProcessed, filesTotal }) => console.error(`${filesProcessed} of ${filesTotal} files`),
+});
+console.log(`restore: ${progress?.filesDone} of ${progress?.filesTotal} files, SUCCEEDED`);
 // [end]

@@ -30,12 +30,15 @@ import {
   type Point,
   pointOf,
   type RestoreOptions,
+  type RestoreWaitOptions,
   restoreRequest,
   type UndoChanges,
   type UndoOptions,
   type WatchRestoreOptions,
   watchRestore,
 } from "./restore.js";
+import { restoreError } from "./restore-error.js";
+import { SafefileError } from "./safefile-error.js";
 
 /** A function, so that the command builds this service only when it calls it. */
 const methods = () => v1.RecoveryService.method;
@@ -195,6 +198,51 @@ export abstract class HistoryCalls {
       keepTimes: options.keepTimes ?? false,
     }));
     return present(result);
+  }
+
+  /** Restores a file or a tree, and waits for the end. Throws JOB_INCOMPLETE unless all of it is restored. */
+  async runRestore(path: string, options: RestoreOptions & RestoreWaitOptions): Promise<v1.Restore> {
+    const lockId = this.#lockFor(options.targetPath || path, options);
+    return this.waitForRestore((await this.startRestore(path, { ...options, lockId })).restoreId, options);
+  }
+
+  /** Takes changes back as `undo` does, and waits for the end. Throws JOB_INCOMPLETE unless all are taken back. */
+  async runUndo(
+    path: string,
+    changes: UndoChanges,
+    options: UndoOptions & RestoreWaitOptions = {},
+  ): Promise<v1.Restore> {
+    const lockId = this.#lockFor(path, options);
+    return this.waitForRestore((await this.undo(path, changes, { ...options, lockId })).restoreId, options);
+  }
+
+  /** A job that is awaited ends within the caller's `withLock`, so it acts under that lock. */
+  #lockFor(path: string, options: UndoOptions): string | undefined {
+    const { channel, volume } = this.calling(options);
+    return channel.locks.fencing({ volume, paths: [path] }, options.lockId).lockId;
+  }
+
+  /**
+   * Waits for the end of a restore, undo or import. Throws JOB_INCOMPLETE unless it has done all. After any other
+   * error, and after an abort, the job goes on; a SafefileError has its id in `metadata.job_id`.
+   */
+  async waitForRestore(restoreId: string, options: RestoreWaitOptions = {}): Promise<v1.Restore> {
+    let restore: v1.Restore;
+    try {
+      for await (const { event } of this.watchRestore(restoreId, { signal: options.signal, notableOnly: true })) {
+        if (event.case === "progress") await options.onProgress?.(event.value);
+        if (event.case === "item" && (event.value.error || event.value.note)) await options.onItem?.(event.value);
+      }
+      restore = await this.getRestore(restoreId, options);
+    } catch (error) {
+      // The outcome of the failed read would say that the job has changed nothing.
+      throw error instanceof SafefileError
+        ? error.with({ outcome: "UNKNOWN", metadata: { job_id: restoreId } })
+        : error;
+    }
+    const incomplete = restoreError(restoreId, present(restore.progress));
+    if (incomplete) throw incomplete;
+    return restore;
   }
 
   /** Starts a restore of a file or a tree. Returns its id at once; `watchRestore` follows it. */

@@ -68,11 +68,13 @@ export { type Access, type Environment, ProfileError } from "./profiles.js";
 export { newRequestId } from "./request-id.js";
 export type {
   RestoreOptions,
+  RestoreWaitOptions,
   UndoChanges,
   UndoOptions,
   WatchOptions,
   WatchRestoreOptions,
 } from "./restore.js";
+export { restoreError } from "./restore-error.js";
 export type { RetryPolicy } from "./retry.js";
 export type { RevisionsOptions } from "./revision-pages.js";
 export {

@@ -7,6 +7,8 @@ import { follow } from "./follow.js";
 import {
   OverwritePolicy,
   RecoveryService,
+  type RestoreItem,
+  type RestoreProgress,
   type StartRestoreRequest,
   StartRestoreRequestSchema,
   type WatchRestoreResponse,
@@ -54,6 +56,13 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
 export interface WatchRestoreOptions extends WatchOptions {
   /** Asks only for the items that have an error or a note. A replica up to version 0.3.0 sends all. */
   readonly notableOnly?: boolean;
+}
+
+export interface RestoreWaitOptions extends CallOptions {
+  /** Called with each progress of the job, also the last. For a bar, use `filesProcessed` or `bytesProcessed`. */
+  readonly onProgress?: (progress: RestoreProgress) => void | Promise<void>;
+  /** Called for each path that has an error or a note, as all have that failed or were left alone. */
+  readonly onItem?: (item: RestoreItem) => void | Promise<void>;
 }
 
 /** The changes to take back. With `lastOnly`, only the newest such change of each path. */
@@ -112,12 +121,21 @@ export function restoreRequest(
 /**
  * Yields the events of a restore until it ends. After a broken connection it resumes behind the last event seen.
  */
-export function watchRestore(
+export async function* watchRestore(
   channel: Channel,
   restoreId: string,
   { cursor: from = "", notableOnly = false, signal }: WatchRestoreOptions,
 ): AsyncGenerator<WatchRestoreResponse> {
   const request = (cursor: string) => ({ restoreId, cursor, notableOnly });
   const positionOf = (event: WatchRestoreResponse) => event.cursor;
-  return follow(channel, { method: RecoveryService.method.watchRestore, from, request, positionOf }, signal);
+  const followed = { method: RecoveryService.method.watchRestore, from, request, positionOf };
+  for await (const response of follow(channel, followed, signal)) {
+    const { event } = response;
+    if (event.case === "progress") {
+      // A replica up to version 0.4.0 does not send these.
+      event.value.filesProcessed ||= event.value.filesDone;
+      event.value.bytesProcessed ||= event.value.bytesDone;
+    }
+    yield response;
+  }
 }

@@ -70,11 +70,11 @@ export function CaptureJob({ captureId, onEnd }: { captureId: string; onEnd(): v
 }
 
 function Result({ capture: { captureId, progress, error } }: { capture: Capture }) {
-  const { state, entriesNew, entriesChanged, entriesDeleted, entriesFailed, entriesUnsteady } = progress!;
+  const { complete, incompleteError, entriesNew, entriesChanged, entriesDeleted, entriesFailed, entriesUnsteady } =
+    progress!;
   return (
-    <Notice tone={state === CaptureState.SUCCEEDED ? "good" : error ? "bad" : "warn"}>
-      {state === CaptureState.CANCELLED && "The capture was cancelled. "}
-      {error && `${visible(error.message)} `}
+    <Notice tone={complete ? "good" : error ? "bad" : "warn"}>
+      {incompleteError && `${visible(incompleteError.message)} `}
       Captured: {count(entriesNew)} new, {count(entriesChanged)} changed, {count(entriesDeleted)} deleted.
       {entriesUnsteady > 0 && ` ${count(entriesUnsteady)} kept changing, and got unsteady revisions.`}
       {entriesFailed > 0 && (

@@ -102,6 +102,9 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       </PageHead>
       <ActionProblem action={action} />
       <Problem error={stream.error ?? error?.message} />
+      {!error && restore.progress?.incompleteError && (
+        <Notice tone="warn">{restore.progress.incompleteError.message}</Notice>
+      )}
       {isPreview && (
         <Notice tone="info">
           A preview changes nothing. When you apply it, a file that has changed since the preview is left alone.
@@ -183,15 +186,15 @@ function nextStep({ restoreId, request, progress }: Restore) {
 }
 
 function Progress({ progress, isPreview }: { progress: RestoreProgress; isPreview: boolean }) {
-  const { counting, filesDone, filesTotal, bytesDone, bytesTotal, remainingDuration } = progress;
+  const { counting, filesProcessed, filesTotal, bytesProcessed, bytesTotal, remainingDuration } = progress;
   return (
     <>
       {!hasEnded(progress.state) && (
         <div class="card padded">
-          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesDone)} />
+          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesProcessed)} />
           {counting
             ? `Selecting files: ${count(progress.filesExamined)} examined`
-            : `${count(filesDone)} of ${counted(filesTotal, "file")} · ${bytes(bytesDone)} of ${bytes(bytesTotal)}`}
+            : `${count(filesProcessed)} of ${counted(filesTotal, "file")} · ${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}
           {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
           <small>{visible(progress.currentPath)}</small>
         </div>

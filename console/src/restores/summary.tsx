@@ -13,7 +13,10 @@ export const hasEnded = (state = RestoreState.PENDING): boolean => state > Resto
 
 export function State({ restore: { request, progress } }: { restore: Restore }) {
   const state = progress?.state ?? RestoreState.PENDING;
-  if (request?.dryRun && state === RestoreState.SUCCEEDED) return <Badge>Previewed</Badge>;
+  const hasNoFailure =
+    (state === RestoreState.SUCCEEDED || state === RestoreState.PARTIALLY_FAILED) && !progress?.filesFailed;
+  if (hasNoFailure && request?.dryRun) return <Badge>Previewed</Badge>;
+  if (hasNoFailure && !progress?.complete) return <Badge tone="warn">Incomplete</Badge>;
   return <Badge tone={TONES[state]}>{words(RestoreState[state])}</Badge>;
 }
 

@@ -2,14 +2,14 @@ import { create } from "@bufbuild/protobuf";
 import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/capture_service_pb.js";
 import type { CaptureRoom } from "../../capture/engine/room.js";
-import { type CaptureRequest, type CaptureView, type JobProgress, NO_COUNTS } from "../../capture/job.js";
+import { CAPTURES, type CaptureRequest, type CaptureView, type JobProgress, NO_COUNTS } from "../../capture/job.js";
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
 import { parseExclude } from "../../model/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
-import { followedBy, toJobFields } from "../jobs.js";
+import { followedBy, toCompletion, toJobFields } from "../jobs.js";
 
 /** As for restores. A scheduled capture is also known to all that may read its tree: they rely on it. */
 export const captureFollowedBy =
@@ -56,7 +56,7 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
   return create(v1.CaptureSchema, {
     captureId: job.id,
     request: { volume, path, exclude: shownExcludes(exclude, rights), labels, requestId: job.requestId || job.id },
-    progress: toProgress(status.progress),
+    progress: { ...toProgress(status.progress), ...toCompletion(CAPTURES, { job, status }, rights) },
     problems: status.problems?.filter(mayRead).map(toProblem),
     unsteadyPaths: status.unsteadyPaths?.filter((each) => rights.mayRead(each)),
     ...toJobFields({ job, status }, rights),

@@ -61,6 +61,12 @@ export function toStatus(
   return create(StatusSchema, { code: grpc.status[error.status], message: text(error.message), details });
 }
 
+/** The error of a job that has not done all. It has no outcome, since each path has its own. */
+export function toIncompleteStatus(message: string, metadata: Record<string, string>): Status {
+  const details = [pack(ErrorInfoSchema, { reason: "JOB_INCOMPLETE", domain: DOMAIN, metadata })];
+  return create(StatusSchema, { code: grpc.status.FAILED_PRECONDITION, message, details });
+}
+
 function metadataOf(error: SafeOperationError, known: ReadonlyMap<string, string>): Map<string, string> {
   const metadata = new Map([...known, ...Object.entries(error.metadata)]).set("outcome", error.outcome);
   return error.stage ? metadata.set("stage", error.stage) : metadata;

@@ -9,23 +9,23 @@ import {
   RestoreState,
   StartRestoreRequestSchema,
 } from "#gen/recovery_service_pb.js";
-import type { Job, JobView, RestoreProgress } from "../../restore/job.js";
+import { hasEnded, type Job, type JobView, RESTORES } from "../../restore/job.js";
 import type { Restores } from "../../restore/restores.js";
 import type { RestoreItem } from "../../restore/step.js";
 import { TYPES } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
-import { toJobFields, toShownError } from "../jobs.js";
+import { toCompletion, toJobFields, toShownError } from "../jobs.js";
 
 export const askedOf = ({ asked }: Job): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
 
 /** What the caller may not read is left out, also in `toProgress`. */
 export async function toRestore(view: JobView, restores: Restores, rights: Rights): Promise<v1.Restore> {
-  const { job, status } = view;
+  const { job } = view;
   return create(RestoreSchema, {
     restoreId: job.id,
     request: { ...askedOf(job), requestId: job.requestId || job.id },
-    progress: toProgress(status.progress, rights),
+    progress: toProgress(view, rights),
     failures: (await restores.failures(view))
       .filter(({ path }) => rights.mayRead(path))
       .map((item) => toItem(item, rights)),
@@ -33,8 +33,13 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
   });
 }
 
-export const toProgress = (progress: RestoreProgress, rights: Rights): v1.RestoreProgress =>
-  create(RestoreProgressSchema, {
+export function toProgress(view: JobView, rights: Rights): v1.RestoreProgress {
+  const { progress } = view.status;
+  const processed = (done: number, most = 0) => BigInt(hasEnded(view.status) ? done : Math.max(done, most));
+  return create(RestoreProgressSchema, {
+    ...toCompletion(RESTORES, view, rights),
+    filesProcessed: processed(progress.filesDone, progress.filesProcessed),
+    bytesProcessed: processed(progress.bytesDone, progress.bytesProcessed),
     state: RestoreState[progress.state],
     filesTotal: BigInt(progress.filesTotal),
     filesDone: BigInt(progress.filesDone),
@@ -61,6 +66,7 @@ export const toProgress = (progress: RestoreProgress, rights: Rights): v1.Restor
     bytesPerSecond: progress.bytesPerSecond,
     ...(progress.remainingMs !== undefined && { remainingDuration: durationFromMs(progress.remainingMs) }),
   });
+}
 
 export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
   create(RestoreItemSchema, {

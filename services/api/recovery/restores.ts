@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { RestoreSchema, type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { yieldIfDue } from "../../model/event-loop.js";
-import { hasEnded, type JobLogEntry } from "../../restore/job.js";
+import { hasEnded, type Job, type JobLogEntry } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
@@ -39,7 +39,7 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
     if (hasEnded(status) && from > status.entry && !status.error)
       refuse("cursor", "must come from an event of this restore");
     for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
-      for (const event of eventsOf(entry, rights, notableOnly)) {
+      for (const event of eventsOf(job, entry, rights, notableOnly)) {
         if (Number(event.cursor) > after) yield event;
         await yieldIfDue();
       }
@@ -56,6 +56,7 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
 });
 
 function* eventsOf(
+  job: Job,
   { status, items }: JobLogEntry,
   rights: Rights,
   notableOnly: boolean,
@@ -65,5 +66,5 @@ function* eventsOf(
   for (const [place, item] of items.entries())
     if ((!notableOnly || item.error || item.note) && rights.mayRead(item.path))
       yield at(place, { case: "item", value: toItem(item, rights) });
-  yield at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) });
+  yield at(PLACES - 1, { case: "progress", value: toProgress({ job, status }, rights) });
 }

@@ -1,9 +1,9 @@
 import { create } from "@bufbuild/protobuf";
 import * as v1 from "#gen/tree_service_pb.js";
 import { Warnings } from "../../model/warnings.js";
-import type { TreeJobView } from "../../trees/jobs/job.js";
+import { TREE_JOBS, type TreeJobView } from "../../trees/jobs/job.js";
 import type { Rights } from "../grpc/rights.js";
-import { toJobFields } from "../jobs.js";
+import { toCompletion, toJobFields } from "../jobs.js";
 
 export const ACTIONS = {
   move: v1.TreeJobAction.MOVE,
@@ -22,6 +22,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       // No tree job ends so: it stops at the first entry that fails.
       state: v1.TreeJobState[state === "PARTIALLY_FAILED" ? "FAILED" : state],
       counting,
+      ...toCompletion(TREE_JOBS, { job, status }, rights),
       entriesTotal: BigInt(entriesTotal),
       entriesDone: BigInt(entriesDone),
       batchesDone: BigInt(batchesDone),

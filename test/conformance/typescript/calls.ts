@@ -12,7 +12,10 @@ import {
   type LeftOutEntry,
   LeftOutEntrySchema,
   MutationResultSchema,
+  type Restore,
+  RestoreProgressSchema,
   RestoreSchema,
+  type RestoreWaitOptions,
   RevisionSchema,
   TransactionItemSchema,
   type TransactionStep,
@@ -35,6 +38,20 @@ function change(args: Args, options: CallOptions): ChangeOptions {
   const given = [...names, "mode"].filter((name) => name in args).map((name) => [name, args[name]]);
   if ("updateTime" in args) given.push(["modifiedTime", new Date(args.updateTime)]);
   return { ...options, ...Object.fromEntries(given) };
+}
+
+function restoreOptions({ asOfTime, asOfOperation, asOfSnapshot, ...rest }: Args, options: CallOptions) {
+  const named = asOfSnapshot === undefined ? { operation: asOfOperation } : { snapshot: asOfSnapshot };
+  return { ...options, ...rest, asOf: asOfTime === undefined ? named : new Date(asOfTime) };
+}
+
+async function awaited(options: CallOptions, run: (options: RestoreWaitOptions) => Promise<Restore>) {
+  const progress: unknown[] = [];
+  const restore = await run({
+    ...options,
+    onProgress: (each) => void progress.push(json(RestoreProgressSchema, each)),
+  });
+  return { restore: json(RestoreSchema, restore), progress };
 }
 
 const target = ({ overwrite, targetIfRevision, targetEtag }: Args) => ({
@@ -226,10 +243,14 @@ export const CALLS: Readonly<Record<string, Call>> = {
   },
   rollback: async ({ client }, args, options) =>
     result(await client.rollback(args.path, args.revision, change(args, options))),
-  startRestore: async ({ client }, { path: name, asOfTime, asOfOperation, asOfSnapshot, ...rest }, options) => {
-    const named = asOfSnapshot === undefined ? { operation: asOfOperation } : { snapshot: asOfSnapshot };
-    const asOf = asOfTime === undefined ? named : new Date(asOfTime);
-    const { restoreId, restore } = await client.startRestore(name, { ...options, ...rest, asOf });
+  runRestore: ({ client }, args, options) =>
+    awaited(options, (waiting) => client.runRestore(args.path, restoreOptions(args, waiting))),
+  runUndo: ({ client }, { path: name, operationId }, options) =>
+    awaited(options, (waiting) => client.runUndo(name, { operationId }, waiting)),
+  waitForRestore: ({ client }, { restoreId }, options) =>
+    awaited(options, (waiting) => client.waitForRestore(restoreId, waiting)),
+  startRestore: async ({ client }, args, options) => {
+    const { restoreId, restore } = await client.startRestore(args.path, restoreOptions(args, options));
     return { restoreId, restore: json(RestoreSchema, restore) };
   },
   watchRestore: async ({ client }, { restoreId, cursor }, options) => {

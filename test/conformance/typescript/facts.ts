@@ -1,6 +1,9 @@
 import { createHash } from "node:crypto";
-import { type DescMessage, type MessageShape, toJson } from "@bufbuild/protobuf";
+import { createRegistry, type DescMessage, type MessageShape, toJson } from "@bufbuild/protobuf";
 import type { SafefileError } from "@safefile/client";
+import { ErrorInfoSchema } from "#rpc/error_details_pb.js";
+
+const registry = createRegistry(ErrorInfoSchema.file);
 
 /** Size, digest and maybe text of content, for the report. */
 export async function contentFacts(pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>) {
@@ -33,7 +36,7 @@ export async function allOf<T>(items: AsyncIterable<T>): Promise<T[]> {
 }
 
 export function json<D extends DescMessage>(schema: D, message: MessageShape<D> | undefined) {
-  return message === undefined ? undefined : toJson(schema, message);
+  return message === undefined ? undefined : toJson(schema, message, { registry });
 }
 
 export function errorFacts(error: SafefileError) {

@@ -45,15 +45,12 @@ export async function watchCapture(context: CommandContext, captureId: string): 
   const ended = await follow(context, captureId);
   await output.item({ event: "end", ...captureDocument(ended) }, ...resultLines(ended));
   await noteAlarms(context, ended.request?.path ?? "");
-  const { state, entriesFailed = 0n } = ended.progress ?? {};
-  if (state === CaptureState.SUCCEEDED) return;
-  if (state === CaptureState.PARTIALLY_FAILED) {
-    const what = `${entries(entriesFailed)} could not be captured; all others are protected.`;
-    throw new CliError(`${what} Remove the cause, or leave them out with --exclude.`, EXIT.partial);
-  }
-  const rest = `What it has stored stays; ${output.proposal`status ${ended.request?.path ?? ""}`} lists the rest.`;
-  if (state === CaptureState.CANCELLED) throw new CliError(`The capture was cancelled. ${rest}`);
-  throw new CliError(`The capture could not go on. ${rest}`, EXIT.failed, { details: [ended.error?.message ?? ""] });
+  const { state, incompleteError } = ended.progress ?? {};
+  if (!incompleteError && state === CaptureState.SUCCEEDED) return;
+  // A replica up to version 0.4.0 gives only the state.
+  const what = incompleteError?.message ?? `The capture is not complete. ${ended.error?.message ?? ""}`.trim();
+  const rest = `${output.proposal`status ${ended.request?.path ?? ""}`} lists the rest.`;
+  throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }
 
 /** Shows the room that a capture may need, then its progress. Returns it when it has ended. */

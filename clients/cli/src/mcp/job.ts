@@ -1,7 +1,7 @@
 /** Restores and undos are jobs of the service. A tool plans one as a dry run, looks at the plan, and then applies it. */
-import { FileType, RestoreAction, type RestoreItem } from "@safefile/client";
+import { FileType, RestoreAction, type RestoreItem, restoreError, type SafefileError } from "@safefile/client";
 import { CliError } from "../failure.js";
-import { checkComplete, followJob } from "../restore-watch.js";
+import { checkFinished, followJob } from "../restore-watch.js";
 import { BoundedText } from "./bounded-text.js";
 import { PART_BYTES } from "./text-file.js";
 import type { AgentContext, Answer } from "./tool.js";
@@ -18,6 +18,8 @@ export class Job {
   /** What it leaves or fails at. */
   readonly problems: RestoreItem[] = [];
   readonly counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
+  /** What the service says if the job has not done all. */
+  private incomplete: SafefileError | undefined;
 
   private constructor(
     private readonly context: AgentContext,
@@ -34,10 +36,8 @@ export class Job {
     return this.counts.restored + this.counts.deleted;
   }
 
-  private hasAllLinks = true;
-
   get isComplete(): boolean {
-    return this.counts.left + this.counts.failed === 0 && this.hasAllLinks;
+    return this.incomplete === undefined;
   }
 
   /** Does what this plan lists and no more. The service leaves a path alone that has changed since. */
@@ -74,7 +74,12 @@ export class Job {
       listed += 1;
     }
     const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
-    return { complete: this.isComplete, ...this.counts, notListed: notListed || undefined, text: lines.text };
+    return {
+      complete: this.isComplete,
+      ...this.counts,
+      notListed: notListed || undefined,
+      text: lines.text || (this.incomplete?.message ?? ""),
+    };
   }
 
   private verbOf({ action }: RestoreItem): string {
@@ -94,10 +99,10 @@ export class Job {
       const kept = isChange(item) ? this.changes : this.problems;
       if (kept.length < ITEMS_MAX) kept.push(item);
     });
-    await checkComplete(context, id, last);
+    await checkFinished(context, id, last);
     // The service sends no item for a failure at a path that the caller may not read.
     counts.failed = Number(last.filesFailed);
-    this.hasAllLinks = last.hardLinksNotKept === 0n;
+    this.incomplete = restoreError(id, last);
     return this;
   }
 }

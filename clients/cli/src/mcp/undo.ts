@@ -49,14 +49,14 @@ async function undoCall(
   const changes = mark ? { restoreId: await restoreWith(context, mark) } : { operationId: change.operationId };
   const tree = mark && !whole ? change.path : "";
   const plan = await Job.plan(context, await client.undo(tree, changes, { labels, dryRun: true, signal }));
-  if (plan.isComplete && plan.changeCount === 0)
+  const stay = plan.counts.left + plan.counts.failed;
+  if (stay + plan.changeCount === 0)
     throw new CliError(`${change.path} stays as it is: it has no change of yours that is still in effect.`);
   if (plan.changeCount > 0 && (plan.isComplete || partly)) return (await plan.apply()).answer();
   const details = plan.problems
     .slice(0, NAMED_MAX)
     .map(({ path, note, error }) => `${path}: ${error?.message ?? note}`);
   const advice = plan.changeCount > 0 ? "; give partly to take back the rest" : "";
-  const stay = plan.counts.left + plan.counts.failed;
   throw new CliError(`${stay} of the paths cannot go back. Nothing was changed${advice}.`, undefined, { details });
 }
 

@@ -1,10 +1,10 @@
 import { FileType, RestoreAction, type RestoreItem, type RestoreProgress } from "@safefile/client";
-import { count } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import type { Output } from "../output.js";
 import { Reasons } from "../reasons.js";
-import { checkHardLinks, HIDDEN, remarksOn } from "../restore.js";
+import { HIDDEN, remarksOn } from "../restore.js";
+import { checkComplete } from "../restore-watch.js";
 import { caveatsDocument } from "../shown.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */
@@ -75,10 +75,8 @@ export class Report {
     for (const line of remarksOn(last, this.isDryRun)) this.output.note(`safefile: ${line}`);
     if (this.isDryRun && restored + deleted > 0)
       this.output.note(`${this.output.proposal`apply-plan ${undoId}`} does exactly this`);
-    if (failed > 0)
-      throw new CliError(`${count(failed, "path")} failed. Remove the cause, then run the command again.`);
-    if (left === 0) return checkHardLinks(last);
-    const advice = "`safefile log PATH` shows them, and `safefile restore` goes back regardless.";
-    throw new CliError(`Changes stay in ${count(left, "path")}. ${advice}`, EXIT.partial);
+    checkComplete(undoId, last, {
+      paths_left: "`safefile log PATH` shows the changes that stay, and `safefile restore` goes back regardless.",
+    });
   }
 }

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { RecoveryService, type RestoreItem, SafefileError } from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
-import { checkComplete, followJob } from "../restore-watch.js";
+import { checkFinished, followJob } from "../restore-watch.js";
 import { treeExcludes } from "../tree-excludes.js";
 import { serverVersion } from "../version.js";
 import { Report } from "./report.js";
@@ -48,7 +48,7 @@ export async function undo(context: CommandContext, typed: string | undefined, f
     .catch(asTooOld);
   const report = new Report(context.output, dryRun);
   const last = await followJob(context, undoId, { label: "undo" }, (item) => report.item(item));
-  await checkComplete(context, undoId, last);
+  await checkFinished(context, undoId, last);
   await report.end(undoId, last);
 }
 
@@ -67,7 +67,7 @@ export async function undoLast(
     // The undo of a move also has an item for its other end.
     if (item.path === path) found = item;
   });
-  await checkComplete(context, restoreId, last);
+  await checkFinished(context, restoreId, last);
   if (found?.error) throw SafefileError.fromStatus(found.error);
   return found;
 }
