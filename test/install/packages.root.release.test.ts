@@ -44,7 +44,7 @@ test("make packages", SLOW, async (t) => {
 
     await t.test(`the ${name} has its metadata, declares what it imports, and holds nothing else`, SLOW, async () => {
       const cwd = await unpack(file, "package");
-      const { dependencies, repository, engines } = JSON.parse(read(cwd, "package.json"));
+      const { dependencies, peerDependencies, repository, engines } = JSON.parse(read(cwd, "package.json"));
       assert.equal(read(cwd, "LICENSE"), read(ROOT, "LICENSE"));
       assert.equal(repository.url, `git+${WEB_ADDRESS}.git`);
       assert.match(engines.node, /^>=/);
@@ -55,7 +55,7 @@ test("make packages", SLOW, async (t) => {
       const imports = /(?:^(?:import|export) .*from |\bimport\()"(?!node:)((?:@[\w-]+\/)?[\w-]+)/gm;
       for (const module of globSync("**/*.js", { cwd }))
         for (const [, each] of read(cwd, module).matchAll(imports))
-          assert.ok(each! in dependencies, `${module} imports ${each}`);
+          assert.ok(each! in { ...dependencies, ...peerDependencies }, `${module} imports ${each}`);
     });
   }
 

@@ -52,9 +52,9 @@ test("an exported span is kept, with its attributes as plain values", async (t) 
   assert.equal(sink.spans().length, 2);
 });
 
-test("the protobuf form is refused with a reason, and waiting for spans that do not come ends", async (t) => {
+test("an unknown form is refused with a reason, and waiting for spans that do not come ends", async (t) => {
   const sink = await startOtlpSink({ cleanup: Cleanup.of(t) });
-  const headers = { "content-type": "application/x-protobuf" };
+  const headers = { "content-type": "text/plain" };
   const response = await fetch(`${sink.url}/v1/traces`, { method: "POST", headers, body: "" });
   assert.equal(response.status, 415);
   await assert.rejects(

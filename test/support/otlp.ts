@@ -2,6 +2,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createGunzip } from "node:zlib";
 import type { Cleanup } from "./cleanup.js";
+import { decodeTraceRequest } from "./otlp-protobuf.js";
 
 export interface Span {
   readonly traceId: string;
@@ -36,20 +37,23 @@ export interface OtlpSink {
 
 const BODY_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Receives OTLP over HTTP in its JSON form and keeps the spans. Metrics and logs are kept as text only. */
+/** Receives OTLP over HTTP, as JSON or protobuf, and keeps the spans. Metrics and logs are kept as text only. */
 export async function startOtlpSink({ cleanup }: { readonly cleanup: Cleanup }): Promise<OtlpSink> {
   const spans: Span[] = [];
   const bodies: string[] = [];
   const server = createServer(async (request, response) => {
     try {
       const body = await bodyOf(request);
-      bodies.push(body);
-      if (!request.headers["content-type"]?.startsWith("application/json")) {
-        response.writeHead(415).end("only JSON: set OTEL_EXPORTER_OTLP_PROTOCOL=http/json\n");
+      bodies.push(body.toString());
+      const type = request.headers["content-type"] ?? "";
+      const isJson = type.startsWith("application/json");
+      if (!isJson && type !== "application/x-protobuf") {
+        response.writeHead(415).end("only JSON or protobuf\n");
         return;
       }
-      if (request.url === "/v1/traces") spans.push(...spansOf(JSON.parse(body) as TraceRequest));
-      response.writeHead(200, { "content-type": "application/json" }).end("{}");
+      if (request.url === "/v1/traces")
+        spans.push(...spansOf(isJson ? JSON.parse(body.toString()) : decodeTraceRequest(body)));
+      response.writeHead(200, { "content-type": type }).end(isJson ? "{}" : "");
     } catch (failure) {
       response.writeHead(400).end(String(failure));
     }
@@ -95,7 +99,7 @@ export async function startOtlpSink({ cleanup }: { readonly cleanup: Cleanup }):
   };
 }
 
-async function bodyOf(request: IncomingMessage): Promise<string> {
+async function bodyOf(request: IncomingMessage): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let size = 0;
   const stream = request.headers["content-encoding"] === "gzip" ? request.pipe(createGunzip()) : request;
@@ -104,7 +108,7 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
     if (size > BODY_BYTES_MAX) throw new Error(`more than ${BODY_BYTES_MAX} bytes`);
     chunks.push(chunk);
   }
-  return Buffer.concat(chunks).toString();
+  return Buffer.concat(chunks);
 }
 
 // The JSON form of opentelemetry.proto.collector.trace.v1.ExportTraceServiceRequest, reduced to what is used here.

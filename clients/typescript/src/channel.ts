@@ -12,6 +12,7 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import type { ClientOptions } from "./client-options.js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
 import { type AnyCall, Failover } from "./failover.js";
@@ -21,7 +22,7 @@ import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-err
 import type { Token } from "./token.js";
 import { traced } from "./trace-context.js";
 
-export interface ChannelOptions extends Endpoint {
+export interface ChannelOptions extends Endpoint, Pick<ClientOptions, "interceptors" | "channelOptions"> {
   /** How many bytes the server may send before the client reads them, on the connection and on each stream. */
   readonly receiveBytes: number;
   readonly retry: RetryPolicy;
@@ -60,11 +61,12 @@ export class Channel {
   readonly #options: grpc.CallOptions;
   #isClosed = false;
 
-  constructor({ isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint }: ChannelOptions) {
+  constructor({ interceptors = [], channelOptions, ...options }: ChannelOptions) {
+    const { isDirect, serverName, token, receiveBytes, retry, idleMsMax, ...endpoint } = options;
     this.idleMsMax = idleMsMax;
     this.#retry = retry;
     this.#token = token;
-    this.#options = token === undefined ? {} : { credentials: token.credentials };
+    this.#options = { interceptors: [...interceptors], ...(token && { credentials: token.credentials }) };
     this.#failover = new Failover(endpoint, {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc-node.flow_control_window": receiveBytes,
@@ -82,6 +84,7 @@ export class Channel {
       ...(serverName === undefined
         ? {}
         : { "grpc.ssl_target_name_override": serverName, "grpc.default_authority": serverName }),
+      ...channelOptions,
     });
   }
 

@@ -1,4 +1,4 @@
-import type { ChannelCredentials } from "@grpc/grpc-js";
+import type { ChannelCredentials, ChannelOptions, Interceptor } from "@grpc/grpc-js";
 import type { CallOptions, ChangeOptions } from "./call-options.js";
 import type { LeftOutEntry } from "./gen/safefile/v1/file_ops_service_pb.js";
 import type { ModifiedTime } from "./modified-time.js";
@@ -40,6 +40,10 @@ export interface ClientOptions {
   readonly token?: TokenSource;
   /** Other credentials of gRPC, in place of `ca`, `certificate` and `key`. Default: plain text. */
   readonly credentials?: ChannelCredentials;
+  /** Interceptors of grpc-js. They see each attempt of each call, but not the health checks of a failover. */
+  readonly interceptors?: readonly Interceptor[];
+  /** Channel options of grpc-js. They override the client's own, except for its load balancing. */
+  readonly channelOptions?: ChannelOptions;
   /** How long a call may take, repeats included. The time given to wait for a lock is added. Default 30 s, with which a move and a recursive remove get an hour. */
   readonly deadlineMs?: number;
   /** How long a stream of content may make no progress, and a watch may be silent. Default 60 s. */

@@ -75,6 +75,8 @@ export class SafefileClient extends ChangeCalls {
     this.#options = options;
     this.#channel = new Channel({
       ...endpointOf(options),
+      interceptors: options.interceptors,
+      channelOptions: options.channelOptions,
       receiveBytes: options.windows?.receiveBytes ?? RECEIVE_BYTES,
       retry: { ...RETRY_DEFAULT, ...options.retry },
       idleMsMax: options.idleMs ?? IDLE_MS_MAX,

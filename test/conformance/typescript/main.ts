@@ -1,12 +1,12 @@
 /** The driver of the TypeScript client; see PROTOCOL.md. */
 import { createInterface } from "node:readline";
-import { NodeSDK } from "@opentelemetry/sdk-node";
-import { SafefileError } from "@safefile/client";
-import { errorFacts } from "./facts.js";
-import { Parties } from "./parties.js";
+import { startTelemetry } from "./telemetry.js";
 
-// Registers a propagator and a store for the active context. Nothing is recorded or sent.
-new NodeSDK({ spanProcessors: [], metricReaders: [], instrumentations: [], autoDetectResources: false }).start();
+const sdk = await startTelemetry(process.env.SAFEFILE_DRIVER_OTLP);
+// The instrumentation sees only modules that are loaded after it.
+const { SafefileError } = await import("@safefile/client");
+const { errorFacts } = await import("./facts.js");
+const { Parties } = await import("./parties.js");
 
 const parties = new Parties();
 
@@ -28,4 +28,5 @@ for await (const line of createInterface({ input: process.stdin })) {
 }
 parties.end();
 await Promise.all(open);
+await sdk.shutdown();
 process.exit(0);
