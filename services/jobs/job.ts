@@ -11,6 +11,8 @@ export interface JobRequest {
   /** Empty for a caller without a name. */
   readonly identity: string;
   readonly labels: Readonly<Record<string, string>>;
+  /** The lock of the caller under which the job acts. */
+  readonly lockId?: string | undefined;
 }
 
 /** What a caller asks for. */
@@ -21,6 +23,8 @@ export interface Order<Request = JobRequest> {
   /** Empty when the caller gave none. */
   readonly requestId: string;
   readonly traceId: string;
+  /** The span of the call; empty if that was not traced. Undefined for a scheduled job, and up to version 0.4.0. */
+  readonly spanId?: string;
   /** The groups that the caller had at the start. The job asks the policies with those that it still has. */
   readonly groups: readonly string[];
 }

@@ -6,11 +6,21 @@ import type { Permit, Shares } from "../access/shares.js";
 import { DrainingError, RequestIdReusedError } from "../errors/index.js";
 import { ownedId } from "../model/owned-id.js";
 import { pause, waitFor } from "../model/waiting.js";
+import { activeSpanId, type JobOutcome, tracedJob } from "../monitoring/telemetry/job-span.js";
 import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";
-import { hasEnded, type Job, JobError, type JobLogEntry, type JobRequest, type JobView, type Order } from "./job.js";
+import {
+  hasEnded,
+  incompleteOf,
+  type Job,
+  JobError,
+  type JobLogEntry,
+  type JobRequest,
+  type JobView,
+  type Order,
+} from "./job.js";
 import { ignoreDamagedJob } from "./job-files.js";
 import { SupersededError } from "./recorder.js";
 import type { Runner } from "./runner.js";
@@ -82,7 +92,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     // Not for a repeat, which gets its job even if the locks of its caller have ended since.
     await assertNew?.();
     await this.admit(order.request);
-    const { job, isNew } = await this.startAs(key, order, permit);
+    const { job, isNew } = await this.startAs(key, { ...order, spanId: activeSpanId() }, permit);
     return isNew ? { job, status: this.parts.jobs.kind.firstEntry(job).status } : await this.repeated(order, job);
   }
 
@@ -142,7 +152,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   private async run(runner: Runner<Request, Entry>): Promise<void> {
     const { job } = runner;
     try {
-      await this.parts.scheduler.start(this.noun, () => runner.run());
+      await this.parts.scheduler.start(this.noun, () => tracedJob(this.noun, job, () => this.outcomeOf(runner)));
       await this.retire(job);
     } catch (error) {
       const isExpected = error instanceof SupersededError || this.draining.signal.aborted;
@@ -150,6 +160,13 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     } finally {
       this.runners.delete(job.id);
     }
+  }
+
+  private async outcomeOf(runner: Runner<Request, Entry>): Promise<JobOutcome> {
+    await runner.run();
+    const { job, status } = runner.recorder;
+    const cause = incompleteOf(this.parts.jobs.kind, { job, status })?.cause;
+    return { state: status.progress.state, takeovers: status.takeovers, cause, reason: status.error?.reason };
   }
 
   private async retire(job: Job<Request>): Promise<void> {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../model/waiting.js";
+import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
@@ -121,7 +122,14 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     const { id } = this.parts.incarnation;
     if (runner === id) return;
     const died = isHandedOver ? 0 : 1;
-    await this.announce({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + died, isHandedOver: false });
+    await tracedStage("job.takeover", () => {
+      annotateStage({
+        "safefile.job.id": this.job.id,
+        "safefile.job.previous_runner": runner,
+        "safefile.job.runner": id,
+      });
+      return this.announce({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + died, isHandedOver: false });
+    });
   }
 
   private async tick(over: AbortSignal): Promise<void> {

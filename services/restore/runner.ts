@@ -10,6 +10,7 @@ import { eachOf } from "../model/each.js";
 import { filterInSlices, forEachInSlices, groupInSlices, inSlices } from "../model/event-loop.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
+import { tracedStage } from "../monitoring/telemetry/stage-span.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
@@ -62,7 +63,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
-    const { after } = this.plan ?? (await this.makePlan(drawn));
+    const { after } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(drawn)));
     if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
     else {
       await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
@@ -109,7 +110,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async claim(): Promise<TreeLease | undefined> {
     const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
     return tree && !dryRun && !undo && !allowWriters
-      ? await this.dependencies.claim(this.job, target, this.stop)
+      ? await tracedStage("restore.lock", () => this.dependencies.claim(this.job, target, this.stop))
       : undefined;
   }
 

@@ -8,6 +8,7 @@ import type { Lease, Operation } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
+import { annotateStage } from "../monitoring/telemetry/stage-span.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { timeAfter } from "../storage/protocol/clock.js";
 import type { Identified } from "../storage/protocol/moved-files.js";
@@ -75,6 +76,7 @@ export class LargeAttempt {
     const { dependencies, operation, change } = this;
     const { volume, archive, clock } = dependencies;
     const { id, requestId, identity, requestSha256, labels, traceId, signal } = operation;
+    annotateStage({ "safefile.paths": intents.all.length });
     const { manifest } = await archive.manifests.current();
     const home = workplaceOf(id);
     // The flush before the commit makes these durable.

@@ -19,6 +19,7 @@ import type { OperationRecord } from "../model/record.js";
 import { SingleFlight } from "../model/serial.js";
 import { abandoning } from "../model/waiting.js";
 import { Warnings } from "../model/warnings.js";
+import { annotateStage } from "../monitoring/telemetry/stage-span.js";
 import { acrossMove } from "../redis/moves.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { copiedForOldName, warnOfCopies } from "../storage/protocol/moved-files.js";
@@ -114,6 +115,7 @@ export class LargeTransactions {
     const warnings = new Warnings();
     const list = async () => {
       const intents = await expand(volume, change, load, warnings, operation.signal);
+      annotateStage({ "safefile.paths": intents.all.length });
       if (!operation.validateOnly) await admitNames(this.dependencies.history, intents.all, operation.signal);
       return intents;
     };
@@ -156,7 +158,11 @@ export class LargeTransactions {
     return async (stage, call) => {
       change.onProgress?.({ stage, doneCount: 0, pathCount: change.intents.length });
       const mapped = (error: unknown) => Promise.reject(stage === "commit" ? error : toClientError(error));
-      return await observed(stage, () => call().catch(mapped));
+      return await observed(stage, () => {
+        // A directory counts as one path until the stage `backup` has listed it.
+        annotateStage({ "safefile.paths": change.intents.length + (change.wholes?.length ?? 0) });
+        return call().catch(mapped);
+      });
     };
   }
 

@@ -47,7 +47,7 @@ async function tracedBy<T>(
     }
   });
   const ofTrace = (spans: readonly Span[]) => spans.filter((span) => span.traceId === traceId);
-  // The call's span ends last on the server. Only the Redis commands that release its lease may come later.
+  // The call's span ends last on the server. Only Redis commands that are under way may come later.
   const isWhole = (spans: readonly Span[]) =>
     ["work", name].every((each) => ofTrace(spans).some((span) => span.name === each));
   return { result, traceId, spans: ofTrace(await sink.waitFor(isWhole)) };
@@ -111,7 +111,7 @@ for (const [rpc, act] of CHANGES) {
   });
 }
 
-test("the trace of a failed change shows the stage, the reason and the recovery", async () => {
+test("the trace of a refused change shows the stage and the reason, and no stage has failed", async () => {
   const { client } = world;
   await context.with(ROOT_CONTEXT, () => client.write("failing.txt", Buffer.from("1")));
   const act = () => client.write("failing.txt", Buffer.from("2"), { ifRevision: 7 }).catch((error: unknown) => error);
@@ -122,7 +122,7 @@ test("the trace of a failed change shows the stage, the reason and the recovery"
   const call = one(spans, "safefile.v1.FileOpsService/WriteFile");
   const stages = below(spans, call).filter((span) => !isRedis(span));
   assert.deepEqual(
-    stages.map(({ name, attributes }) => [name, attributes["error.type"]]),
+    stages.map(({ name, attributes }) => [name, attributes["safefile.refusal"]]),
     [
       ["validate", undefined],
       ["lock", undefined],
@@ -131,6 +131,8 @@ test("the trace of a failed change shows the stage, the reason and the recovery"
       ["recover", "PRECONDITION_FAILED"],
     ],
   );
+  for (const { status, attributes } of stages)
+    assert.deepEqual([status.code, attributes["error.type"]], [0, undefined]);
   assert.equal(one(stages, "recover").attributes["safefile.outcome"], "NOT_COMMITTED");
   assert.equal(call.attributes["error.type"], "PRECONDITION_FAILED");
   assert.equal(call.attributes["rpc.response.status_code"], "ABORTED");

@@ -19,6 +19,7 @@ import { toClientError } from "../../storage/protocol/client-error.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
+import { traceIdsIn } from "./call-ids.js";
 import { type CallHoldings, type CallPlaceLimits, CallPlaces } from "./call-places.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
@@ -205,6 +206,7 @@ export class Calls {
       this.admit(call, host);
       const decoding = decode(call);
       if (decoding) await decoding;
+      traceIdsIn(call.span, call.wire.request);
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.authorize(call);
       call.holdings?.take(call.rights);
@@ -217,6 +219,7 @@ export class Calls {
       renewal = this.scheduleRenewal(call);
       await this.dependencies.scheduler.call(method.name, async () => {
         const output = await handler(inputOf(call), contextOf(call));
+        traceIdsIn(call.span, output);
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
       });
@@ -224,6 +227,7 @@ export class Calls {
       this.fail(call, reasonOf(call) ?? behindAbort(error));
     } finally {
       clearTimeout(renewal);
+      call.span.set({ "safefile.request.id": call.facts.get("request_id") });
       call.allowance?.[Symbol.dispose]();
       call.holdings?.[Symbol.dispose]();
     }

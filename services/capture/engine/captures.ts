@@ -2,6 +2,7 @@ import { VolumeFullError } from "../../errors/index.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { memory } from "../../memory/budget.js";
 import { isWithin } from "../../model/path.js";
+import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { isFull } from "../../volume/spending.js";
 import { PATH_BYTES } from "./batch.js";
@@ -50,8 +51,9 @@ export class Captures {
       await tidings.catchUp();
       await this.retryClaims(request.tree);
       const state = new WholeState(dependencies, request);
-      const summary = await new CaptureRun(dependencies, comparison, state.request, tidings, () => this.running).run();
-      return { ...summary, ...(await state.record(summary)) };
+      const run = new CaptureRun(dependencies, comparison, state.request, tidings, () => this.running);
+      const summary = await tracedStage("capture.store", () => run.run());
+      return { ...summary, ...(await tracedStage("capture.record", () => state.record(summary))) };
     } catch (error) {
       await tidings.catchUp().catch(() => undefined);
       const isOwn = error instanceof VolumeFullError && error.cause === undefined;
@@ -92,7 +94,11 @@ export class Captures {
    * The room that a capture may need, from the sizes and times of the entries. It opens no file. With `isForFound` it ends
    * as soon as there will be no `found`, and its sums are too low then.
    */
-  async estimate(scope: CaptureScope, isForFound = false): Promise<CaptureEstimate> {
+  estimate(scope: CaptureScope, isForFound = false): Promise<CaptureEstimate> {
+    return tracedStage("capture.scan", () => this.scan(scope, isForFound));
+  }
+
+  private async scan(scope: CaptureScope, isForFound: boolean): Promise<CaptureEstimate> {
     const { dependencies, comparison } = this;
     let [entries, sizeBytes] = [0, 0];
     // An upgrade would come between this walk and the capture, and move the heads.

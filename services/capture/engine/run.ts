@@ -1,6 +1,7 @@
 import { packBytesOf } from "../../history/compaction/step-size.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
+import { annotateStage, tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { LOOK_BYTES_MAX } from "../../volume/scan/scanner.js";
 import { Batch, PATHS_MAX } from "./batch.js";
 import type { Comparison } from "./comparison.js";
@@ -101,7 +102,12 @@ export class CaptureRun {
     return { ...this.progress(), unsteady: this.unsteady, isLimited };
   }
 
-  private async commit(batch: Batch, lenders: Lenders): Promise<void> {
+  private commit(batch: Batch, lenders: Lenders): Promise<void> {
+    return tracedStage("capture.commit", () => this.commitBatch(batch, lenders));
+  }
+
+  private async commitBatch(batch: Batch, lenders: Lenders): Promise<void> {
+    annotateStage({ "safefile.paths": batch.paths });
     const [first] = batch.offered;
     batch.blocks.end();
     await batch.blocks.drain(0);

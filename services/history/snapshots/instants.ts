@@ -1,5 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { type Barrier, BarrierHeldError, unlessHeld } from "../coordination/barrier.js";
@@ -76,21 +77,27 @@ export class Instants {
     const { manifests } = this.dependencies.archive;
     const patience = { msMax: WAIT_MS_MAX, signal: steps.signal };
     const id = await unlessHeld("instant", patience, () => this.announce(spoiled));
-    const goal = await this.barrier.untilNoted(id, performance.now() + WAIT_MS_MAX, steps.signal);
+    const goal = await tracedStage("snapshot.barrier", () =>
+      this.barrier.untilNoted(id, performance.now() + WAIT_MS_MAX, steps.signal),
+    );
     const struck = await this.strike(id);
     if (!struck) return false;
     const closed = [...goal].filter(([, sequence]) => !Number.isFinite(sequence));
-    const ends = await unlessHeld("note", patience, () => this.endsOf(id, struck, new Map(closed)));
+    const ends = await tracedStage("snapshot.cut", () =>
+      unlessHeld("note", patience, () => this.endsOf(id, struck, new Map(closed))),
+    );
     if (!ends) return false;
     for (let packings = 1; ; packings++) {
-      await steps.compact();
+      await tracedStage("snapshot.pack", () => steps.compact());
       const short = await this.barrier.missing(ends);
       if (!short) break;
       if (manifests.known.manifest.instant?.id !== id) return false;
       if (packings === PACKINGS_MAX) throw short;
     }
-    return await manifests.update(({ instant, ...now }) =>
-      instant?.id === id && !hasPassed(now, struck, ends) ? steps.use(now, id) : undefined,
+    return await tracedStage("snapshot.commit", () =>
+      manifests.update(({ instant, ...now }) =>
+        instant?.id === id && !hasPassed(now, struck, ends) ? steps.use(now, id) : undefined,
+      ),
     );
   }
 

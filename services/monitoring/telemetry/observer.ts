@@ -1,4 +1,4 @@
-import { type Attributes, context, metrics, ROOT_CONTEXT, type Span, SpanStatusCode, trace } from "@opentelemetry/api";
+import { type Attributes, metrics, type Span } from "@opentelemetry/api";
 import { SafeOperationError } from "../../errors/index.js";
 import type { Operation } from "../../model/operation-request.js";
 import { pathHash } from "../../model/path.js";
@@ -10,9 +10,8 @@ import { nowMs } from "./clock.js";
 import { granted, grantedIn, refused } from "./locks.js";
 import { recovered } from "./operations.js";
 import { NOT_GROUPED, reasonOf } from "./reason.js";
-import { spanBudget } from "./span-budget.js";
+import { markStage, withStageSpan } from "./stage-span.js";
 
-const tracer = trace.getTracer("safefile");
 const durations = metrics.getMeter("safefile").createHistogram("safefile.stage.duration", {
   unit: "s",
   description: "How long a stage of the pipeline took, by stage and by the reason it failed with, or OK.",
@@ -27,14 +26,8 @@ export const unobserved: Observer = {
 
 /** Measures each stage, and makes a span of it when its call is traced. Spans of Redis commands are its children. */
 export const observer: Observer = {
-  stage(stage, operation, call) {
-    const parent = trace.getActiveSpan();
-    if (!parent) return measured(stage, operation, call, undefined);
-    if (!spanBudget.admitsStage(parent))
-      return context.with(ROOT_CONTEXT, () => measured(stage, operation, call, undefined));
-    const options = { startTime: nowMs(), attributes: attributesOf(operation) };
-    return tracer.startActiveSpan(stage, options, (span) => measured(stage, operation, call, span));
-  },
+  stage: (stage, operation, call) =>
+    withStageSpan(stage, (span) => measured(stage, operation, call, span?.setAttributes(attributesOf(operation)))),
 };
 
 async function measured<T>(
@@ -64,8 +57,8 @@ async function measured<T>(
   }
 }
 
-/** Hashes and sizes only, since a path may reveal as much as the content of its file (I15). */
-function attributesOf({ id, intents }: Operation): Attributes {
+/** Ids, hashes and sizes only, since a path may reveal as much as the content of its file (I15). */
+function attributesOf({ id, requestId, underLock, fencingLocks, intents }: Operation): Attributes {
   const sizes = intents.flatMap(({ source }) => {
     if (source === undefined) return [];
     if (source.from === "bytes" || source.from === "append") return [source.bytes.length];
@@ -75,6 +68,9 @@ function attributesOf({ id, intents }: Operation): Attributes {
   const [first] = intents;
   return {
     "safefile.operation.id": id,
+    "safefile.request.id": requestId,
+    "safefile.lock.id": underLock,
+    "safefile.lock.fencing_ids": fencingLocks?.length ? [...fencingLocks] : undefined,
     "safefile.paths": intents.length,
     ...(first && { "safefile.path.hash": pathHash(first.path) }),
     ...(sizes.length > 0 && { "safefile.bytes": sizes.reduce((sum, size) => sum + size, 0) }),
@@ -88,6 +84,7 @@ function outcomeOf(record: OperationRecord | undefined, { intents }: Operation):
   return {
     "safefile.outcome": "COMMITTED",
     ...(revision !== undefined && { "safefile.revision": revision }),
+    ...(record.large && { "safefile.paths": record.large.changeCount, "safefile.bytes": record.large.sizeBytes }),
     ...(record.carrier && { "safefile.group.carrier": record.carrier }),
   };
 }
@@ -100,9 +97,7 @@ function describe(span: Span, error: unknown, stage: StageName, operation: Opera
     return;
   }
   if (reason === NOT_GROUPED) return void span.setAttribute("safefile.group.left", true);
-  // The error's message names the path, so only the reason leaves the process (I15).
-  span.setStatus({ code: SpanStatusCode.ERROR, message: reason });
-  span.setAttribute("error.type", reason);
+  markStage(span, reason);
   if (error instanceof SafeOperationError && (stage === "commit" || stage === "recover"))
     span.setAttribute("safefile.outcome", error.outcome);
 }

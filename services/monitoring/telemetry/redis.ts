@@ -1,15 +1,46 @@
-import { type Span, type SpanStatus, SpanStatusCode } from "@opentelemetry/api";
+import {
+  ProxyTracerProvider,
+  type Span,
+  type SpanStatus,
+  SpanStatusCode,
+  type Tracer,
+  trace,
+} from "@opentelemetry/api";
 import { IORedisInstrumentation } from "@opentelemetry/instrumentation-ioredis";
 
 /** The code at the beginning of a Redis error, such as NOSCRIPT or WRONGTYPE. */
 const CODE = /^[A-Z]{2,20}(?= )/;
+
+/** A stage of a change sends a few commands. A job or a listing may send millions. */
+const COMMANDS_PER_SPAN_MAX = 16;
+
+/** Without a delegate, its spans record nothing. */
+const NO_TRACER = new ProxyTracerProvider().getTracer("none");
+const commandsOf = new WeakMap<Span, number>();
+
+/**
+ * Traces a command only below a span that is still open. Timers and loops inherit the context of the call that started
+ * them, so their commands would otherwise join its trace for as long as they run.
+ */
+class RedisInstrumentation extends IORedisInstrumentation {
+  /** The instrumentation reads this once for each command. */
+  protected override get tracer(): Tracer {
+    const parent = trace.getActiveSpan();
+    if (!parent?.isRecording()) return NO_TRACER;
+    const commands = (commandsOf.get(parent) ?? 0) + 1;
+    commandsOf.set(parent, commands);
+    if (commands <= COMMANDS_PER_SPAN_MAX) return super.tracer;
+    parent.setAttribute("safefile.redis.untraced", commands - COMMANDS_PER_SPAN_MAX);
+    return NO_TRACER;
+  }
+}
 
 /**
  * Makes spans of Redis commands with their name, duration, server and error code. Keys and values hold paths and
  * metadata of files, and Redis quotes them in its errors. So neither arguments nor error texts leave the process (I15).
  */
 export function redisSpans(): IORedisInstrumentation {
-  return new IORedisInstrumentation({
+  return new RedisInstrumentation({
     // Without this, each renewal or subscription outside an operation would be a trace of one span.
     requireParentSpan: true,
     dbStatementSerializer: (command) => String(command),

@@ -10,6 +10,7 @@ import { isMainThread } from "node:worker_threads";
 import { waitFor } from "../../model/waiting.js";
 import { exportFailures } from "./export-failures.js";
 import { spanBudget } from "./span-budget.js";
+import { spanIds } from "./span-ids.js";
 
 const { env } = process;
 
@@ -67,7 +68,8 @@ async function start(): Promise<void> {
   setDefault("OTEL_EXPORTER_OTLP_TIMEOUT", String(EXPORT_MS_MAX));
   // Loopback only, because there is no authentication. OpenTelemetry's default is every interface.
   setDefault("OTEL_EXPORTER_PROMETHEUS_HOST", "127.0.0.1");
-  const named = env.OTEL_SERVICE_NAME || env.OTEL_RESOURCE_ATTRIBUTES?.includes("service.name=");
+  const named =
+    env.OTEL_SERVICE_NAME?.trim() || /(^|,)\s*service\.name\s*=\s*[^\s,]/.test(env.OTEL_RESOURCE_ATTRIBUTES ?? "");
 
   // The hook must be registered before anything imports ioredis. It leaves all other modules alone.
   if (traces) register("@opentelemetry/instrumentation/hook.mjs", import.meta.url, { data: { include: ["ioredis"] } });
@@ -80,6 +82,7 @@ async function start(): Promise<void> {
     ...(onConsole ? { spanProcessors: [await consoleTraces()] } : traces ? {} : { spanProcessors: [] }),
     ...(metrics ? {} : { metricReaders: [] }),
     ...(onConsole || env.OTEL_TRACES_SAMPLER?.trim() ? {} : { sampler: await defaultSampler() }),
+    idGenerator: spanIds,
     logRecordProcessors: [],
     instrumentations: traces ? [(await import("./redis.js")).redisSpans()] : [],
   });

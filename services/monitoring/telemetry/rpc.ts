@@ -13,6 +13,7 @@ import { called } from "./calls.js";
 import { nowMs } from "./clock.js";
 import { reasonOf, statusOf } from "./reason.js";
 import { isTraced } from "./register.js";
+import type { OwnAttributes } from "./stage-span.js";
 
 /** The headers of a call. They are gRPC metadata, but only `api/` may import gRPC. */
 export interface Carrier {
@@ -25,16 +26,13 @@ export interface Rpc {
   readonly method: string;
 }
 
-/** Only Safefile's own attributes: what they may hold is decided here and in `observer.ts` (I15). */
-export type RpcAttributes = Readonly<Record<`safefile.${string}`, string | number | boolean>>;
-
 export interface RpcSpan {
   /** 32 hex digits, not all zero. The caller's trace id if it sent one. */
   readonly traceId: string;
   /** 16 hex digits; empty when the call is not traced. */
   readonly spanId: string;
   /** Adds attributes to the span. They must not hold paths, labels or content (I15). */
-  set(attributes: RpcAttributes): void;
+  set(attributes: OwnAttributes): void;
   /** Marks the call as failed, for handlers that report a failure without throwing. */
   fail(error: unknown): void;
 }
@@ -54,8 +52,10 @@ const tracer = trace.getTracer("safefile");
 export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
   const sampled = isTraced ? sample(carrier, rpc) : undefined;
   const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
+  // A watch has no stages, and the polling that it starts serves all watchers of the replica.
+  const hasChildren = sampled && !rpc.method.startsWith("Watch");
   try {
-    return await (sampled ? context.with(sampled, call, undefined, measured) : call(measured));
+    return await (hasChildren ? context.with(sampled, call, undefined, measured) : call(measured));
   } catch (error) {
     measured.fail(error);
     throw error;
@@ -94,7 +94,7 @@ class MeasuredCall implements RpcSpan {
     return this.id;
   }
 
-  set(attributes: RpcAttributes): void {
+  set(attributes: OwnAttributes): void {
     this.span?.setAttributes(attributes);
   }
 
@@ -110,7 +110,8 @@ class MeasuredCall implements RpcSpan {
 
   end(): void {
     if (this.status === "OK") this.count(undefined);
-    this.span?.setAttribute("rpc.response.status_code", this.status).end(nowMs());
+    // The second name is deprecated in the semantic conventions. Queries written for version 0.4.0 use it.
+    this.span?.setAttributes({ "rpc.status_code": this.status, "rpc.response.status_code": this.status }).end(nowMs());
   }
 
   private count(error: unknown): void {

@@ -90,10 +90,11 @@ function below({ children }: Node, window: Window, indent: string, depth: number
 
 function stage({ span, redis }: Node, window: Window, depth: number): string {
   const name = plain(span.name).padEnd(window.nameChars - 3 * depth);
-  const { "safefile.revision": revision, "safefile.outcome": outcome } = span.attributes;
+  const { "safefile.revision": revision, "safefile.outcome": outcome, "safefile.refusal": refusal } = span.attributes;
   return line([
     `${name} ▕${bar(span, window)}▏ ${duration(span).padStart(8)}`,
     statusOf(span),
+    refusal !== undefined && `refused: ${plain(refusal)}`,
     revision !== undefined && `revision ${plain(revision)}`,
     outcome !== undefined && plain(outcome),
     span.attributes["safefile.replayed"] === true && "answered before",
@@ -113,7 +114,7 @@ function operationFacts(attributes: TraceSpan["attributes"]): (string | false)[]
 
 /** How a call or a stage ended. Returns nothing for a stage that succeeded, to keep lines short. */
 function statusOf({ attributes, status }: TraceSpan): string | false {
-  const code = attributes["rpc.response.status_code"];
+  const code = attributes["rpc.response.status_code"] ?? attributes["safefile.job.state"];
   const failure = attributes["error.type"] ?? (status.code === 2 ? status.message || "failed" : undefined);
   if (code !== undefined) return line([plain(code), failure !== undefined && `✗ ${plain(failure)}`]);
   return failure !== undefined && `✗ ${plain(failure)}`;

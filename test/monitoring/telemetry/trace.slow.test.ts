@@ -42,6 +42,7 @@ test("an operation is one trace: the caller, the call, its stages in order, and 
   assert.deepEqual(call.attributes, {
     "rpc.system.name": "grpc",
     "rpc.method": "safefile.v1.FileOpsService/WriteFile",
+    "rpc.status_code": "OK",
     "rpc.response.status_code": "OK",
     "safefile.operation.id": "01JZZZZZZZZZZZZZZZZZZZZZZZ.1",
   });
@@ -58,6 +59,7 @@ test("an operation is one trace: the caller, the call, its stages in order, and 
 
   assert.deepEqual(named(stages, "commit").attributes, {
     "safefile.operation.id": "01JZZZZZZZZZZZZZZZZZZZZZZZ.1",
+    "safefile.request.id": "request-1",
     "safefile.path.hash": pathHash("a/b" as never),
     "safefile.paths": 1,
     "safefile.bytes": 5,
@@ -208,7 +210,7 @@ test("I15: nothing that leaves the process contains a secret path or secret byte
   const env = { ...sink.env, ...secrets, OTEL_METRICS_EXPORTER: "otlp" };
   const exported = await runProgram({ ...options, env, argv: [secrets.SECRET_PATH] });
   const json = sink.bodies().length;
-  // The sink keeps this format, too, although it answers with an error.
+  const spans = sink.spans();
   await runProgram({ ...options, env: { ...env, OTEL_EXPORTER_OTLP_PROTOCOL: "http/protobuf" } });
   assert.ok(sink.bodies().length > json);
   const shown = await runProgram({ ...options, env: { ...secrets, SAFEFILE_TRACE_CONSOLE: "1" } });
@@ -216,7 +218,6 @@ test("I15: nothing that leaves the process contains a secret path or secret byte
   // The secrets were in Redis keys and values, in error messages and on the command line.
   assert.equal(exported.report.sentences.length, 2);
   for (const sentence of exported.report.sentences) assert.match(sentence, /canary-5f1d/);
-  const spans = sink.spans();
   assert.deepEqual(named(spans, "SAFEFILE.UNKNOWN").status, { code: 2, message: "ERR" });
   assert.ok(spans.some(({ name, attributes }) => name === "set" && attributes["db.query.text"] === "set"));
   assert.ok(sink.bodies().some((body) => body.includes("safefile.stage.duration")));
