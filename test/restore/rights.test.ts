@@ -47,7 +47,8 @@ async function countsOf(request: Request) {
   const id = await start(amy, request);
   await until(async () => (await amy.getRestore(id)).endTime !== undefined);
   const { filesPerSecond: _, bytesPerSecond: __, ...counts } = (await amy.getRestore(id)).progress ?? assert.fail();
-  return counts;
+  // The details have the id of the job.
+  return { ...counts, incompleteError: counts.incompleteError?.message };
 }
 
 const untilRefused = (name: string) =>

@@ -194,7 +194,8 @@ function Progress({ progress, isPreview }: { progress: RestoreProgress; isPrevie
           <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesProcessed)} />
           {counting
             ? `Selecting files: ${count(progress.filesExamined)} examined`
-            : `${count(filesProcessed)} of ${counted(filesTotal, "file")} · ${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}
+            : `${count(filesProcessed)} of ${counted(filesTotal, "file")} · ` +
+              `${bytes(bytesProcessed)} of ${bytes(bytesTotal)}`}
           {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
           <small>{visible(progress.currentPath)}</small>
         </div>
