@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
 import { pause } from "../model/waiting.js";
+import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
@@ -125,12 +126,19 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
     const { id } = this.parts.incarnation;
     if (runner === id && !isHandedOver) return;
     const died = isHandedOver ? 0 : 1;
-    await this.announce({
-      runner: id,
-      takeovers: takeovers + 1,
-      fruitless: fruitless + died,
-      isHandedOver: false,
-      releasedBy: undefined,
+    await tracedStage("job.takeover", () => {
+      annotateStage({
+        "safefile.job.id": this.job.id,
+        "safefile.job.previous_runner": runner,
+        "safefile.job.runner": id,
+      });
+      return this.announce({
+        runner: id,
+        takeovers: takeovers + 1,
+        fruitless: fruitless + died,
+        isHandedOver: false,
+        releasedBy: undefined,
+      });
     });
   }
 

@@ -10,6 +10,7 @@ import { eachOf } from "../model/each.js";
 import { filterInSlices, forEachInSlices, groupInSlices, inSlices } from "../model/event-loop.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
+import { tracedStage } from "../monitoring/telemetry/stage-span.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
@@ -62,13 +63,15 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
-    const { after } = this.plan ?? (await this.makePlan(drawn));
+    const { after } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(drawn)));
     if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
     else {
       await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
-    return recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    const { filesFailed, filesLeft } = recorder.progress;
+    // The command `restore` up to version 0.4.0 reports files that were left alone only in the state SUCCEEDED.
+    return filesFailed > 0 || (job.request.undo && filesLeft > 0) ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
@@ -107,7 +110,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async claim(): Promise<TreeLease | undefined> {
     const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
     return tree && !dryRun && !undo && !allowWriters
-      ? await this.dependencies.claim(this.job, target, this.stop)
+      ? await tracedStage("restore.lock", () => this.dependencies.claim(this.job, target, this.stop))
       : undefined;
   }
 
@@ -180,7 +183,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async carryOut(restoring: Restoring): Promise<void> {
     // A drain lets the changes under way finish.
     const signal = AbortSignal.any([this.dependencies.aborting, this.halt]);
-    const transacting = new Transacting(this.dependencies, this.job, restoring);
+    const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
+      this.recorder.staged(files, bytes),
+    );
     const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
     this.recorder.begin([...this.open.values()]);
     const groupOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);

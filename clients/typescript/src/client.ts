@@ -77,6 +77,8 @@ export class SafefileClient extends ChangeCalls {
     this.#channel = new Channel({
       ...endpointOf(options),
       fencingLockIds: options.fencingLockIds ?? [],
+      interceptors: options.interceptors,
+      channelOptions: options.channelOptions,
       receiveBytes: options.windows?.receiveBytes ?? RECEIVE_BYTES,
       retry: { ...RETRY_DEFAULT, ...options.retry },
       idleMsMax: options.idleMs ?? IDLE_MS_MAX,

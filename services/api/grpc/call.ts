@@ -18,6 +18,7 @@ import { toClientError } from "../../storage/protocol/client-error.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
+import { traceIdsIn } from "./call-ids.js";
 import { type CallPlaceLimits, CallPlaces } from "./call-places.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
 import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
@@ -186,6 +187,7 @@ export class Calls {
       this.admit(call, host);
       const decoding = decode(call);
       if (decoding) await decoding;
+      traceIdsIn(call.span, call.wire.request);
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.authorize(call);
       call.holdings?.take(call.rights);
@@ -201,6 +203,7 @@ export class Calls {
           inputOf(call),
           contextOf(call, () => Object.assign(call, { isRepeatable: true })),
         );
+        traceIdsIn(call.span, output);
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
       });
@@ -208,6 +211,7 @@ export class Calls {
       this.fail(call, reasonOf(call) ?? behindAbort(error));
     } finally {
       clearTimeout(renewal);
+      call.span.set({ "safefile.request.id": call.facts.get("request_id") });
       call.allowance?.[Symbol.dispose]();
       call.holdings?.[Symbol.dispose]();
     }
