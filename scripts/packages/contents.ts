@@ -21,6 +21,7 @@ const modulesIn = (sources: string): string[] =>
 const withClientAt = (client: string, code: string): string =>
   code
     .replaceAll('"@safefile/client"', `"${client}/index.js"`)
+    .replace(/"@safefile\/client\/internal\/([^"]+)"/g, `"${client}/$1.js"`)
     .replaceAll('"@safefile/client/saved-text"', `"${client}/saved-text.js"`)
     .replaceAll('"#gen/', `"${client}/gen/safefile/v1/`)
     .replaceAll('"#rpc/', `"${client}/gen/google/rpc/`);

@@ -267,7 +267,7 @@ export const RPC_TABLE = {
     // A schedule outlasts the rights of its caller, as a retention policy does.
     setCaptureSchedule: administer,
     deleteCaptureSchedule: administer,
-    listCaptureSchedules: row(nothing),
+    listCaptureSchedules: row(nothing, { coverage_path: "filter" }),
     checkExcludes: row(({ path }: At) => [need("read", path, "path", "tree")]),
   },
   "safefile.v1.SnapshotService": {

@@ -115,7 +115,7 @@ export class Reading {
   async *revision(range: Range, revision: number | RevisionInfo): AsyncGenerator<DownloadMessage> {
     const info = typeof revision === "number" ? await this.revisions.find(range.path, revision) : revision;
     const content = info.content;
-    if (!content) refuse("revision", `${info.revision} is a delete and has no content`);
+    if (!content) refuse("revision", `${info.revision} is a delete and has no content`, "content");
     if (content.link)
       throw new LinkRevisionError({ path: range.path, revision: info.revision, target: spelled(content.link) });
     const [from, to] = within(range, content.sizeBytes);

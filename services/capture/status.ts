@@ -13,6 +13,8 @@ export interface StatusRequest {
   readonly fold: boolean;
   /** Of each state, and of each kind of problem. */
   readonly entriesMax: number;
+  /** Gets each entry that differs, whatever `fold` and `entriesMax` say. */
+  readonly onEntry?: (entry: StatusEntry) => void;
   readonly signal: AbortSignal;
 }
 
@@ -31,7 +33,7 @@ const noneOfEach = (): Record<Kind, number> => ({ new: 0, changed: 0, deleted: 0
 export class Status {
   constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume">) {}
 
-  async *of({ fold: isFolded, entriesMax, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
+  async *of({ fold: isFolded, entriesMax, onEntry, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
     const { captures, volume } = this.dependencies;
     const counts: StatusCounts = { ...noneOfEach(), examined: 0, unsteady: 0, sizeBytes: 0 };
     const sent = noneOfEach();
@@ -62,6 +64,7 @@ export class Status {
           entriesBelow: 0,
           isUnsteady: each.isUnsteady,
         };
+        onEntry?.(found);
         if (each.isUnsteady) counts.unsteady += 1;
         counts[state] += 1;
         counts.sizeBytes += found.sizeBytes;

@@ -11,6 +11,7 @@ export * from "./mirror.js";
 export * from "./recovery.js";
 export * from "./redis.js";
 export * from "./redis-url.js";
+export * from "./release.js";
 export * from "./safe-operation-error.js";
 export * from "./snapshot.js";
 export * from "./tree.js";

@@ -94,10 +94,11 @@ export class NoHistoryError extends PathNotFoundError {
 }
 
 export class ArgumentInvalidError extends ValidationError {
-  constructor(details: { field: string; problem: string }) {
-    const { field, problem } = details;
+  /** `lacks` tells programs that the field is well-formed, and names something without content or revisions. */
+  constructor(details: { field: string; problem: string; lacks?: "content" | "revisions" | undefined }) {
+    const { field, problem, lacks } = details;
     super("ARGUMENT_INVALID", "INVALID_ARGUMENT", `${field} ${problem}. Nothing was changed; correct the request.`, {
-      metadata: { field, problem },
+      metadata: { field, problem, ...(lacks && { lacks }) },
       fields: [{ field, description: problem }],
     });
   }

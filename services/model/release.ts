@@ -1,4 +1,5 @@
 /** `safefile deploy` keeps the files of `PATH` in `PATH.releases/N`, and makes `PATH` a link to one of those. */
+export * from "@safefile/client/internal/paths/release-link";
 
 const RELEASE = /^(.*?[^/])\.releases(?:(\/[1-9]\d*)(\/.*)?)?$/s;
 

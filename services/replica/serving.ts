@@ -3,6 +3,7 @@ import type { Access } from "../access/access.js";
 import { adminService } from "../api/admin/service.js";
 import { captureService } from "../api/capture/service.js";
 import type { ApiDependencies } from "../api/dependencies.js";
+import { withDeployedPaths } from "../api/deployed/services.js";
 import { Copies } from "../api/file-ops/copies.js";
 import { fileOpsService } from "../api/file-ops/service.js";
 import { Calls } from "../api/grpc/call.js";
@@ -141,7 +142,7 @@ export function serve(
     reports,
     audit,
   };
-  const services: Services = {
+  const services: Services = withDeployedPaths(on, {
     fileOps: fileOpsService(on),
     recovery: recoveryService(on),
     trees: treeService(on),
@@ -150,7 +151,7 @@ export function serve(
     history: historyService(on),
     locks: lockService(on),
     admin: adminService(on),
-  };
+  });
   const calls = new Calls(
     { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
     {

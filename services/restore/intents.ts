@@ -10,6 +10,7 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Job } from "./job.js";
+import { switchIntent } from "./release-switch.js";
 import type { Step, StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
@@ -32,7 +33,10 @@ export class Intents {
     if (!change) return;
     if (change.from || undo) dependencies.rights.demand(job, "read", change.from ?? serves);
     const isWrite =
-      target !== undefined || archive || (undo && change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory);
+      target !== undefined ||
+      archive ||
+      change.switchText ||
+      (undo && change.kind === "MAKE_DIRECTORY" && !change.keepsDirectory);
     if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.rights.demand(job, "delete", path);
     else dependencies.rights.demand(job, isWrite ? "write" : "restore", serves);
   }
@@ -77,6 +81,7 @@ export class Intents {
 
   /** The intent of a step, without a precondition. `made` is the change that made its source, if that is at hand. */
   async of(step: Step, change: StepChange, made?: Head): Promise<Intent> {
+    if (change.switchText) return switchIntent(step, change.switchText);
     const intent = await this.plainOf(step, change, made);
     return change.hardLink ? { ...intent, hardLink: change.hardLink } : intent;
   }

@@ -16,6 +16,7 @@ import { Intents } from "./intents.js";
 import type { Job, Remarks } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import { Parents } from "./parents.js";
+import { switchSteps, withSwitchFirst } from "./release-switch.js";
 import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
@@ -74,11 +75,14 @@ export class Planner {
     if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
   }
 
-  private outline(): Promise<Outline> {
+  private async outline(): Promise<Outline> {
     const { planId, undo, archive } = this.job.request;
     if (planId) return this.ofDryRun(planId);
-    if (undo) return new Undo(this.dependencies, this.job, undo, this.stop).plan(this.onPath);
-    return archive ? this.ofArchive() : this.ofPoint();
+    if (!undo) return archive ? this.ofArchive() : this.ofPoint();
+    const { steps, after } = await new Undo(this.dependencies, this.job, undo, this.stop).plan(this.onPath);
+    const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
+    const link = earlier?.request.switchTo?.link;
+    return { steps: link ? withSwitchFirst(steps, link) : steps, after };
   }
 
   private readonly onPath = (): void => {
@@ -116,7 +120,8 @@ export class Planner {
     const steps = await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf, mustStay });
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
     const after = await timesAfter(dependencies, job, this.directories, steps, this.times, timeOf);
-    return { steps: (await parents.leftBeside(steps)).concat(steps), after };
+    const all = (await parents.leftBeside(steps)).concat(steps);
+    return { steps: all.concat(await switchSteps(dependencies, request, all)), after };
   }
 
   private async ofArchive(): Promise<Outline> {

@@ -33,6 +33,8 @@ export interface RestoreRequest {
   readonly planId?: string;
   /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */
   readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
+  /** `path` is this release of a deployed path, and the job ends by pointing the link to it. */
+  readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
   /** The job takes no lease on its tree. */
   readonly allowWriters?: boolean;
   readonly include: readonly string[];

@@ -106,7 +106,7 @@ export class Restoring {
     const { overwrite, planId, undo } = this.job.request;
     const now = stateOf(await this.dependencies.files.peekAnyway(step.path));
     if (now === (step.action === "DELETED" ? "" : step.type)) return { ...step, action: "UNCHANGED" };
-    if (overwrite === "never" && !planId) return { ...step, action: "KEPT" };
+    if (overwrite === "never" && !planId && !step.change?.switchText) return { ...step, action: "KEPT" };
     return left(step, undo ? "it was changed after the undo was planned" : SINCE_PLAN);
   }
 
@@ -158,6 +158,7 @@ export class Restoring {
       const done = doneBy(step, receipt.record);
       return receipt.unowned?.has(path) ? unowned(done) : done;
     };
+    if (change.switchText) return await submit(intent, undefined);
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, seen), this.standing);
     // No precondition says "empty", so a lease keeps writers out between the look and the removal.
     using lease = this.standing ? undefined : await dependencies.claim(job, path, signal);

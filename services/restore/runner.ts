@@ -15,6 +15,7 @@ import { dateDirectories } from "./directory-states.js";
 import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
 import { Planner } from "./plan.js";
 import { RestoreRecorder, UNLOGGED_MAX } from "./recorder.js";
+import { withheldSwitch } from "./release-switch.js";
 import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
 import type { RestorePlan, Step } from "./step.js";
@@ -222,7 +223,8 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await eachOf(wave, parallel, async ([place, step]) => {
       this.stop.throwIfAborted();
       this.recorder.progress.currentPath = step.path;
-      await this.note(place, step, await restoring.carryOut(step, place, signal));
+      const withheld = withheldSwitch(step, this.recorder.progress);
+      await this.note(place, step, withheld ?? (await restoring.carryOut(step, place, signal)));
     });
   }
 

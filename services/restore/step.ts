@@ -62,6 +62,8 @@ export interface StepChange {
   readonly at?: number | undefined;
   /** In an undo, the revision whose state the path has afterwards; 0 for none. */
   readonly undoTo?: number | undefined;
+  /** In the switch to a release: the spelled target of the link, or the content of the release's note. */
+  readonly switchText?: string;
   /** As in `Intent`. */
   readonly hardLink?: { readonly of?: FilePath | undefined } | undefined;
 }

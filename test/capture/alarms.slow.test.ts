@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { rmSync } from "node:fs";
-import { after, before, mock, test } from "node:test";
+import { after, before, test } from "node:test";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
@@ -120,7 +120,7 @@ test("an accident after a calm capture has its own alarm and good state; the fir
   await client.snapshots.create("again", "late");
   assert.match(
     await run(0, "snapshot", "list", "again"),
-    /^(before-.*the good state, with the files of .*\n){5}late .*may hold the damage of an open alarm/,
+    /^(before-.*the good state, with the files of .*\n){5}late .*may hold the damage of an alarm/,
   );
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
@@ -140,16 +140,14 @@ test("an accident after a calm capture has its own alarm and good state; the fir
   const env = { SAFEFILE_ADDRESS: replica.address };
   const repeated = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
   assert.equal(repeated.code, 0);
-  assert.equal(JSON.parse(repeated.stdout).suspectSnapshots, undefined, "an empty list would say that none is damaged");
-  const { note } = JSON.parse(repeated.stderr).doubt;
-  assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
+  assert.deepEqual(JSON.parse(repeated.stdout).suspectSnapshots, late);
   for (const name of late) await client.snapshots.delete(name);
   assert.doesNotMatch(await run(0, "close-incident", alarms[3]!.incidentId), /damage/);
-  const refused = () => client.stat("missing");
-  mock.method(Object.getPrototypeOf(client.snapshots), "list", refused, { times: 1 });
-  const unlisted = await runHere(["close-incident", alarms[4]!.incidentId], env);
-  assert.equal(unlisted.code, 0);
-  assert.match(unlisted.stderr, /may hold the damage.*`safefile snapshot list`.*could not be listed here: .*missing/);
+  const unmarked = await runHere(["close-incident", alarms[1]!.incidentId, "--json"], env);
+  assert.equal(JSON.parse(unmarked.stdout).suspectSnapshots, undefined, "an older replica may have closed it");
+  const { note } = JSON.parse(unmarked.stderr).doubt;
+  assert.ok(note.includes(`after ${new Date(seenMs).toISOString()} may hold the damage`), note);
+  await run(0, "close-incident", alarms[4]!.incidentId);
   assert.deepEqual(await client.snapshots.list("again"), []);
 });
 

@@ -59,6 +59,11 @@ exceptions:
   - why: The console and the command set it. These clients keep a file's time by a restore.
     clients: [python, java, rust]
     fields: [RollbackFileRequest.keep_times]
+  - why: The service resolves a deployed path in each call. Only the command asks beforehand, to print the release.
+    fields: [StatFileRequest.resolve, PathQuery]
+  - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
   - why: The client reads a revision by ReadRevision.
     clients: [typescript, go, python, java]
     fields: [ReadFileRequest.revision]

@@ -1,7 +1,9 @@
 /** A deployed path is the tree that it shows: for rights, for content rules, and for the commands that read it. */
+
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
+import { RecoveryService } from "@safefile/client";
 import { runHere } from "../clients/in-process.js";
 import { clientOf } from "../monitoring/audit/events.js";
 import { now, run, watch } from "../restore/jobs.js";
@@ -12,6 +14,7 @@ import { Guarded } from "../system/guarded.js";
 import { plant } from "./site.js";
 
 const RULES = `
+forbid (principal == Safefile::Identity::"token:amy", action, resource in Safefile::Path::"closed.releases");
 permit (principal, action, resource);
 forbid (principal == Safefile::Identity::"token:amy", action == Safefile::Action::"administer", resource);
 forbid (principal == Safefile::Identity::"token:amy", action, resource in Safefile::Path::"site/www/admin");`;
@@ -139,7 +142,7 @@ test("a deploy keeps what --keep keeps, also after a maintenance page or a way b
 test("commands read the release of a deployed path, now and in the past, or say where its files are", async () => {
   const deploy = (text: string) => ends(0, `--json deploy ${local({ "in/index": text })} www --keep 2`);
   await deploy("one");
-  assert.match(await ends(0, "cat www/in/index"), /^one.*lies at www\.releases\/1\/in\/index/);
+  assert.equal(await ends(0, "cat www/in/index"), "one");
   await ends(0, `get -r www ${dir}/got`);
   assert.equal(readFileSync(`${dir}/got/in/index`, "utf8"), "one");
   plant(`${volume}/www.releases/1`, { extra: "" });
@@ -170,4 +173,53 @@ test("commands read the release of a deployed path, now and in the past, or say 
   await ends(0, "restore www --tree --snapshot good");
   assert.deepEqual([readlinkSync(`${volume}/www`), served("www/extra")], ["www.releases/1", ""]);
   assert.match(await ends(0, "releases www"), /^1 .* current/m);
+});
+
+test("a program reads by the deployed path, needs rights for the release, and is warned of the rest", async () => {
+  await ends(0, `deploy ${local({ "in/a": "1", "in/b": "2" })} closed`);
+  await ops.snapshots.create("closed", "closed");
+  const asOf = { snapshot: "closed" };
+  const options = { recursive: true, pageSize: 1 };
+  for (const listing of [ops.list("closed", options), ops.history.list("closed", asOf, options)])
+    assert.deepEqual(
+      (await all(listing)).map(({ path }) => path),
+      ["closed/in", "closed/in/a", "closed/in/b"],
+    );
+  assert.equal(Buffer.concat(await all(await ops.history.download("closed/in/a", asOf))).toString(), "1");
+  assert.equal((await ops.read("closed/in/a")).file.revision, 0n, "no download resumes from the history of that name");
+  assert.equal((await ops.snapshots.list("closed")).length, 1);
+  for (const attempt of [
+    () => amy.read("closed/in/a"),
+    () => amy.stat("closed/in/a"),
+    () => all(amy.list("closed")),
+    () => amy.exportTree("closed"),
+    () => amy.snapshots.create("closed", "amy"),
+    () => amy.startRestore("closed", { asOf: new Date() }),
+  ])
+    await assert.rejects(attempt(), denied, String(attempt));
+  assert.match(await ends(0, "--json audit"), /"paths":\["closed","closed\.releases\/1"\]/);
+  await assert.rejects(ops.captures.schedule("closed", 60_000), /closed\.releases/);
+  assert.match((await ops.applyRetention({ path: "closed", dryRun: true })).warnings.join(), /closed\.releases/);
+  const purge = { path: "closed", recursive: true, keepLive: true, dryRun: true };
+  assert.equal((await ops.call(RecoveryService.method.purgeRevisions, purge)).complete, false);
+  for await (const { warnings } of ops.watch("closed")) return assert.match(warnings.join(), /closed\.releases/);
+});
+
+test("the job switches only to a whole release, answers a repeat, and one undo takes all back", async () => {
+  for (const path of ["held", "whole"]) {
+    await ends(0, `deploy ${local({ a: "1", b: "1" })} ${path}`);
+    await ops.snapshots.create(path, path);
+    await ends(0, `deploy ${local({ a: "2" })} ${path} --keep 2`);
+    await ends(0, `deploy ${local({ a: "3" })} ${path} --keep 2`);
+  }
+  const start = (path: string) => ops.startRestore(path, { asOf: { snapshot: path }, requestId: `restore-${path}` });
+  plant(`${volume}/held.releases/1`, { "b/in-the-way": "" });
+  assert((await watch(ops, (await start("held")).restoreId)).lines.includes("LEFT held"));
+  assert.equal(served("held/a"), "3");
+  const { restoreId } = await start("whole");
+  assert.equal((await watch(ops, restoreId)).lines.includes("RESTORED whole"), true);
+  assert.equal(served("whole/a"), "1");
+  assert.equal((await start("whole")).restoreId, restoreId);
+  await ends(0, `undo --restore ${restoreId}`);
+  assert.deepEqual([served("whole/a"), existsSync(`${volume}/whole.releases/1`)], ["3", false]);
 });

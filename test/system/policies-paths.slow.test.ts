@@ -26,7 +26,7 @@ const SPELLINGS = [
   "café/a\0",
 ];
 /** Their path only narrows an answer, which leaves out what the caller may not read. */
-const FILTERS = ["ListLocks", "WatchLocks", "ListSnapshots"];
+const FILTERS = ["ListLocks", "WatchLocks", "ListSnapshots", "ListCaptureSchedules"];
 
 const cleanup = new Cleanup();
 const guarded = await Guarded.prepare(cleanup, RULES, { allowed: [], denied: [] });

@@ -2,11 +2,11 @@ import { ADDRESS_DEFAULT, clientOptionsOf, SafefileClient } from "@safefile/clie
 import type { Command } from "commander";
 import { accessFor, accessWords } from "./access.js";
 import type { CommandContext } from "./command-context.js";
+import { withRelease } from "./deployed-path.js";
 import { EXIT } from "./failure.js";
 import { Output, type Streams } from "./output.js";
 import { withRealCause } from "./real-cause.js";
 import { Stdout } from "./stdout.js";
-import { throughDeploys } from "./sync/deployed-path.js";
 import { TypedPaths } from "./typed-paths.js";
 
 interface GlobalOptions {
@@ -53,7 +53,7 @@ export class Invocation {
         const command = args.at(-1) as Command;
         return new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
           try {
-            await throughDeploys(context, meant, (given) => action(context, ...(given as A)));
+            await action(context, ...((await withRelease(context, meant)) as A));
           } catch (error) {
             throw await withRealCause(error, context, command);
           }

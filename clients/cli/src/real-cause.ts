@@ -6,12 +6,12 @@ import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/clie
 import type { Command } from "commander";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom } from "./commands/point.js";
+import { hasMetLink, resolutionOf } from "./deployed-path.js";
 import { CliError, failureOf } from "./failure.js";
 import { inCommandWords } from "./field-words.js";
 import { shownName } from "./names.js";
 import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
-import { hasMetLink, inRelease, linkAbove } from "./sync/deployed-path.js";
 
 /** The look must not hold up the error for long. */
 const LOOK_MS_MAX = 2_000;
@@ -68,13 +68,20 @@ export async function withRealCause(error: unknown, context: CommandContext, com
   return new CliError(message, failure.exitCode, { cause: error, failure });
 }
 
-async function linkCauseOf({ metadata }: SafefileError, context: CommandContext): Promise<Cause | undefined> {
-  const above = await linkAbove(context, metadata.path ?? "");
-  if (!above) return undefined;
-  const { link, target, rest, release } = above;
-  const sentence = `${link} is a symbolic link to ${shownName(target)}, and the service follows no link.`;
-  if (release) return { sentence, advice: `Deploy a new release, or name ${shownName(inRelease(above, release))}.` };
-  return { sentence, advice: `Name the ${rest === "" ? "file" : "path"} that it leads to.` };
+async function linkCauseOf(
+  { metadata }: SafefileError,
+  context: CommandContext,
+  command: Command,
+): Promise<Cause | undefined> {
+  const found = await resolutionOf(context, metadata.path ?? "");
+  if (!found) return undefined;
+  const { linkPath, linkTarget, releasePath } = found;
+  // The error of the service has the advice for these.
+  if (releasePath && ["capture", "purge"].includes(command.name())) return undefined;
+  const rule = releasePath ? "this call does not follow it" : "the service follows no link";
+  const sentence = `${linkPath} is a symbolic link to ${shownName(linkTarget)}, and ${rule}.`;
+  if (releasePath) return { sentence, advice: `Deploy a new release, or name ${shownName(releasePath)}.` };
+  return { sentence, advice: `Name the ${linkPath === metadata.path ? "file" : "path"} that it leads to.` };
 }
 
 async function causeOf(error: SafefileError, context: CommandContext, command: Command): Promise<Cause | undefined> {
@@ -88,7 +95,7 @@ async function causeOf(error: SafefileError, context: CommandContext, command: C
   const wantsRevision =
     reason === "BACKUP_VERSION" ||
     (reason === "PATH_NOT_FOUND" && command.name() === "restore" && !asOfFrom(command.opts())) ||
-    (reason === "ARGUMENT_INVALID" && /\bhas no (content|revisions)\b/.test(metadata.problem ?? "")) ||
+    (reason === "ARGUMENT_INVALID" && metadata.lacks !== undefined) ||
     (reason === "PRECONDITION_FAILED" && metadata.condition === "if_revision");
   const isObstacle =
     (reason === "PATH_INVALID" && metadata.what !== undefined) ||

@@ -81,10 +81,11 @@ export async function applyPlan(
 
 async function showStarted(
   context: CommandContext,
-  { restoreId, restore: started }: StartRestoreResponse,
+  { restoreId, restore: started, warnings }: StartRestoreResponse,
   flags: Pick<RestoreFlags, "dryRun" | "watch">,
 ): Promise<void> {
   const { output } = context;
+  for (const warning of warnings) output.doubt(started?.request?.path ?? "", warning);
   if (!flags.watch) {
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(

@@ -1,5 +1,5 @@
 import { type Incident, type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
-import { noteAlarms, openAlarms, snapshotsAfter } from "./capture/open-alarms.js";
+import { noteAlarms, openAlarms } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -77,9 +77,16 @@ export async function listSnapshots(context: CommandContext, typed: string | und
   const snapshots = await client.snapshots.list(volumePath(typed ?? ""), { signal });
   const hasAlarm = !output.json && snapshots.some(({ role }) => role === SnapshotRole.GOOD_STATE);
   const alarms = hasAlarm ? await openAlarms(context, "") : [];
-  const suspects = new Set(alarms.flatMap((alarm) => snapshotsAfter(alarm, snapshots)));
+  // A replica before version 0.5 marks none.
+  if (!snapshots.some(({ suspect }) => suspect))
+    for (const { path, alarm } of alarms)
+      if (snapshots.slice(0, -1).some(({ name }) => name === alarm?.snapshot))
+        output.doubt(
+          path,
+          `an alarm is open, so any snapshot of this tree after ${alarm?.snapshot} may hold its damage`,
+        );
   const width = Math.max(0, ...snapshots.map(({ name }) => name.length));
-  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, suspects, alarms)));
+  await output.items(snapshots, documentOf, (each) => lineOf(each, width, alarmNote(each, alarms)));
 }
 
 /** `snapshot delete NAME...` */
@@ -106,6 +113,7 @@ function documentOf(snapshot: Snapshot) {
     role: snapshot.role ? nameOf(SnapshotRole, snapshot.role) : null,
     path,
     ...(pathHidden && { pathHidden }),
+    ...(snapshot.suspect && { suspect: true }),
     ...times,
     identity,
     exclude,
@@ -117,14 +125,10 @@ function documentOf(snapshot: Snapshot) {
 }
 
 /** A good state is made when the damage is found and before it is stored, so its own time would mislead. */
-function alarmNote(
-  snapshot: Snapshot,
-  suspects: ReadonlySet<Snapshot>,
-  alarms: readonly Incident[],
-): string | undefined {
+function alarmNote(snapshot: Snapshot, alarms: readonly Incident[]): string | undefined {
   const own = alarms.find(({ alarm }) => alarm?.snapshot === snapshot.name)?.alarm;
   if (own) return `the good state, with the files of ${timeText(own.snapshotTime)}`;
-  return suspects.has(snapshot) ? "may hold the damage of an open alarm" : undefined;
+  return snapshot.suspect ? "may hold the damage of an alarm" : undefined;
 }
 
 function lineOf(snapshot: Snapshot, width: number, ofAlarm: string | undefined): string {

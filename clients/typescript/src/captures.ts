@@ -2,13 +2,16 @@ import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
 import type { Channel } from "./channel.js";
+import { coverageOf, toTreeCoverage } from "./coverage.js";
 import { follow } from "./follow.js";
 import {
   type Capture,
   type CaptureSchedule,
   CaptureService,
   type GetStatusResponse,
+  type TreeCoverage,
 } from "./gen/safefile/v1/capture_service_pb.js";
+import { SnapshotService } from "./gen/safefile/v1/snapshot_service_pb.js";
 import type { Call } from "./locks.js";
 import { pages } from "./pages.js";
 import { guard } from "./refusal.js";
@@ -129,6 +132,16 @@ export class Captures {
 
   async schedules(options: CallOptions = {}): Promise<CaptureSchedule[]> {
     return (await this.#call(methods().listCaptureSchedules, { volume: this.#volumeOf(options) }, options)).schedules;
+  }
+
+  /** The last capture, the restore points and any problem of each tree at, above and below the path. */
+  async coverage(path: string, options: CallOptions = {}): Promise<TreeCoverage[]> {
+    const volume = this.#volumeOf(options);
+    const answer = await this.#call(methods().listCaptureSchedules, { volume, coveragePath: path }, options);
+    if (answer.coverage) return answer.coverage.trees;
+    // A replica before version 0.5 only lists the facts.
+    const listed = await this.#call(SnapshotService.method.listSnapshots, { volume, path }, options);
+    return coverageOf(path, answer.schedules, listed, Date.now()).map(toTreeCoverage);
   }
 
   /** Warnings about the globs that match nothing in the tree, everything, or less than in a .gitignore. */

@@ -1,6 +1,15 @@
-/** How well captures and restore points cover a tree. `safefile status` and the console both show this, so it needs no Node. */
-import { durationMs, type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
-import { type CaptureSchedule, CaptureState } from "./gen/safefile/v1/capture_service_pb.js";
+/**
+ * How well captures and restore points cover a tree. The service runs this for ListCaptureSchedules, and a client only
+ * at a replica before version 0.5. The console imports the file, so it needs no Node.
+ */
+import { create } from "@bufbuild/protobuf";
+import { durationMs, type Timestamp, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import {
+  type CaptureSchedule,
+  CaptureState,
+  type TreeCoverage,
+  TreeCoverageSchema,
+} from "./gen/safefile/v1/capture_service_pb.js";
 import { type ListSnapshotsResponse, type Snapshot, SnapshotRole } from "./gen/safefile/v1/snapshot_service_pb.js";
 
 /** A capture takes time, so a schedule is late only after two intervals, and at least this long after one. */
@@ -60,6 +69,17 @@ export function coverageOf(
   });
   return coverage.sort((left, right) => Number(left.problem === "") - Number(right.problem === ""));
 }
+
+export const toTreeCoverage = ({ path, schedule, captureMs, problem, restorePoints }: Coverage): TreeCoverage =>
+  create(TreeCoverageSchema, {
+    path,
+    schedule: schedule && { ...schedule, exclude: [], lastCapture: undefined },
+    captureTime: captureMs === undefined ? undefined : timestampFromMs(captureMs),
+    problem,
+    restorePointCount: restorePoints.length,
+    oldestRestorePointTime: restorePoints[0]?.createTime,
+    newestRestorePointTime: restorePoints.at(-1)?.createTime,
+  });
 
 function problemOf(schedule: CaptureSchedule | undefined, captureMs = 0, leftOut: number, nowMs: number): string {
   const { interval, updateTime, lastCapture: job } = schedule ?? {};

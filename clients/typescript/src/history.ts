@@ -1,3 +1,4 @@
+import { create } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
 import { present } from "./change.js";
@@ -61,6 +62,8 @@ export interface HistoryParts {
   open(path: string, options: ReadOptions, start: () => Parameters<typeof Download.open>[0]): Promise<Download>;
 }
 
+/** The service reads the history of the whole tree. */
+const SUMMARY_DEADLINE_MS = 3_600_000;
 const PAGE_SIZE = 1_000;
 const OPERATIONS_PAGE_SIZE = 100;
 
@@ -73,6 +76,20 @@ export class History {
 
   constructor(parts: HistoryParts) {
     this.#parts = parts;
+  }
+
+  /**
+   * Tells how to bring back a path that is gone: a `file` by `undelete`, a directory by a restore to `restoreTime`.
+   * For a directory, a replica before version 0.5 gives UNIMPLEMENTED.
+   */
+  async deletion(path: string, options: CallOptions = {}): Promise<v1.DeletionSummary> {
+    const request = { volume: this.#parts.volume(options), path, summarize: true };
+    const deadlineMs = options.deadlineMs ?? SUMMARY_DEADLINE_MS;
+    const { summary, entries } = await this.#parts.call(methods().listDeleted, request, { ...options, deadlineMs });
+    if (summary) return summary;
+    if (entries[0]?.path === path) return create(v1.DeletionSummarySchema, { file: entries[0] });
+    const cause = `This replica is too old to find the point before the deletion of ${path}.`;
+    throw new SafefileError(Code.UNIMPLEMENTED, `${cause} Nothing was changed; upgrade it, or restore to a time.`);
   }
 
   /** Describes what a path held. Fails with PATH_NOT_FOUND for nothing, and BACKUP_VERSION when that is not known. */

@@ -1,10 +1,11 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { CircleAlert, CircleCheck, CircleDashed, Info } from "lucide-preact";
-import { ageText, type Coverage, coverageOf } from "#coverage";
+import { ageText } from "#coverage";
+import type { TreeCoverage } from "#gen/capture_service_pb.js";
 import type { Incident } from "#gen/common_pb.js";
 import type { Mirror } from "#gen/recovery_service_pb.js";
 import { stateOf, useMirror } from "../cluster/mirror.js";
-import { captures, snapshots } from "../data/api.js";
+import { captures } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { linkTo } from "../data/route.js";
 import { useSession } from "../data/session.js";
@@ -35,11 +36,10 @@ const LEVELS = {
 const worstOf = (findings: readonly Finding[]) =>
   Object.entries(LEVELS).find(([level]) => findings.some((each) => each.level === level))?.[1] ?? LEVELS.good;
 
-async function readCoverage(paths: readonly string[], signal: AbortSignal): Promise<Coverage[]> {
-  const { schedules } = await captures.listCaptureSchedules({}, { signal });
-  const found: Coverage[] = [];
-  for (const path of paths)
-    found.push(...coverageOf(path, schedules, await snapshots.listSnapshots({ path }, { signal }), Date.now()));
+async function readCoverage(paths: readonly string[], signal: AbortSignal): Promise<TreeCoverage[]> {
+  const found: TreeCoverage[] = [];
+  for (const coveragePath of paths)
+    found.push(...((await captures.listCaptureSchedules({ coveragePath }, { signal })).coverage?.trees ?? []));
   return found;
 }
 
@@ -57,7 +57,7 @@ export function Overview() {
     Alarms: findingsOf(incidents, (open) =>
       incidentFindings(open, mayAdminister ? { level: "good", text: "None is open." } : NONE_SEEN),
     ),
-    Unprotected: comparisons.found.map((each) => unprotectedIn(each, coverage.data ?? [])),
+    Unprotected: comparisons.found.map(unprotectedIn),
     "Last capture": findingsOf(coverage, (trees) =>
       ofEach(trees, (tree) => lastCapture(tree, mayAdminister), mayAdminister ? NO_CAPTURE : NONE_SEEN),
     ),
@@ -143,7 +143,7 @@ const NO_CAPTURE: Finding = {
   ),
 };
 
-function ofEach(trees: readonly Coverage[], find: (tree: Coverage) => Finding, none: Finding): Finding[] {
+function ofEach(trees: readonly TreeCoverage[], find: (tree: TreeCoverage) => Finding, none: Finding): Finding[] {
   if (trees.length === 0) return [none];
   const shown = trees.filter(({ problem }, at) => problem || at < TREES_MAX);
   const findings = shown.map((tree): Finding => {
@@ -163,25 +163,25 @@ function ofEach(trees: readonly Coverage[], find: (tree: Coverage) => Finding, n
   return rest > 0 ? [...findings, { level: "good", text }] : findings;
 }
 
-function lastCapture({ schedule, captureMs, problem }: Coverage, seesAll: boolean): Finding {
-  const age = captureMs === undefined ? "none is recorded" : ageText(Date.now() - captureMs);
+function lastCapture({ schedule, captureTime, problem }: TreeCoverage, seesAll: boolean): Finding {
+  const age = captureTime ? ageText(Date.now() - msOf(captureTime)) : "none is recorded";
   const pace = schedule?.interval
     ? `, every ${duration(durationMs(schedule.interval))}`
     : seesAll
       ? ", no schedule"
       : "";
   return {
-    level: problem ? "warn" : schedule && captureMs ? "good" : "info",
+    level: problem ? "warn" : schedule && captureTime ? "good" : "info",
     text: <Sentence text={`${age}${pace}${problem ? `; ${problem}` : "."}`} />,
   };
 }
 
-function restorePoints({ schedule, restorePoints: points }: Coverage): Finding {
-  const ages = points.map(({ createTime }) => ageText(Date.now() - msOf(createTime)));
+function restorePoints({ schedule, restorePointCount: points, ...tree }: TreeCoverage): Finding {
+  const [oldest, newest] = [tree.oldestRestorePointTime, tree.newestRestorePointTime].map(
+    (time) => time && ageText(Date.now() - msOf(time)),
+  );
   const found =
-    ages.length > 1
-      ? `${count(ages.length)}, the oldest ${ages[0]}, the newest ${ages.at(-1)}`
-      : ages[0] && `1, made ${ages[0]}`;
+    points > 1 ? `${count(points)}, the oldest ${oldest}, the newest ${newest}` : oldest && `1, made ${oldest}`;
   const isUnkept = schedule !== undefined && !schedule.keep;
   return {
     level: found && !isUnkept ? "good" : "info",

@@ -1,16 +1,12 @@
 import { Code } from "@connectrpc/connect";
-import type { Coverage } from "#coverage";
+import { Protection } from "#gen/capture_service_pb.js";
 import { hasCode } from "../data/api.js";
 import { linkTo } from "../data/route.js";
 import { type Scan, useScan } from "../data/scan.js";
 import { count, counted } from "../parts/format.js";
-import { isWithin } from "../parts/names.js";
 import { PathLink } from "../parts/text.js";
-import { isBare, noStatus, readStatus, type TreeStatus } from "../protection/tree-status.js";
+import { noStatus, readStatus, type TreeStatus } from "../protection/tree-status.js";
 import { awaited, type Finding } from "./finding.js";
-
-/** So large a share of changed and deleted entries is no ordinary work. It is the default of an alarm, too. */
-const LOST_SHARE = 1 / 5;
 
 interface Compared {
   readonly path: string;
@@ -35,9 +31,9 @@ export const useComparisons = (paths: readonly string[]): Scan<Compared[]> =>
     },
   );
 
-export function unprotectedIn(compared: Compared, trees: readonly Coverage[]): Finding {
+export function unprotectedIn(compared: Compared): Finding {
   const { path, error } = compared;
-  const { level, text } = judged(compared, trees);
+  const { level, text } = judged(compared);
   const link = !error && level !== "good" && <a href={linkTo("files", { path, view: "protection" })}>See which</a>;
   return {
     level,
@@ -51,7 +47,7 @@ export function unprotectedIn(compared: Compared, trees: readonly Coverage[]): F
   };
 }
 
-function judged({ status: { counts, entries: listed }, isDone, error }: Compared, trees: readonly Coverage[]): Finding {
+function judged({ status: { counts }, isDone, error }: Compared): Finding {
   if (hasCode(error, Code.NotFound)) return { level: "info", text: "Nothing is there." };
   if (hasCode(error, Code.PermissionDenied))
     return { level: "unknown", text: "Not known, because you may not read all of this tree." };
@@ -59,14 +55,11 @@ function judged({ status: { counts, entries: listed }, isDone, error }: Compared
     return awaited(error, `Comparing with the history: ${count(counts?.entriesExamined ?? 0)} entries so far…`);
   if (counts.gone) return { level: "bad", text: "The tree is gone." };
   const { entriesExamined, entriesUnprotected, entriesChanged, entriesDeleted, entriesFailed } = counts;
-  const isAllListed =
-    listed.reduce((sum, each) => sum + 1n + each.entriesBelow, 0n) ===
-    entriesUnprotected + entriesChanged + entriesDeleted;
   const excluded = counts.storedExclude.length > 0 ? " What schedules exclude does not count." : "";
-  if (isAllListed && entriesFailed === 0n && listed.every(isBare)) {
+  if (counts.protection === Protection.COMPLETE || counts.protection === Protection.FILES) {
     const text =
-      listed.length > 0
-        ? `No file, only the modes and owners of ${count(listed.length)} of the directories.`
+      counts.protection === Protection.FILES
+        ? `No file, only the modes and owners of ${count(entriesUnprotected)} of the directories.`
         : "Nothing.";
     return { level: "good", text: `${text} ${counted(entriesExamined, "path")} compared.${excluded}` };
   }
@@ -77,12 +70,7 @@ function judged({ status: { counts, entries: listed }, isDone, error }: Compared
     "that no capture can store": entriesFailed,
   }).flatMap(([words, paths]) => (paths > 0n ? `${count(paths)} ${words}` : []));
   const all = entriesExamined + entriesDeleted;
-  const isScheduled = (path: string) => trees.some((tree) => tree.schedule && isWithin(path, tree.path));
-  const isOrdinary =
-    isAllListed &&
-    entriesFailed === 0n &&
-    Number(entriesChanged + entriesDeleted) < LOST_SHARE * Number(all) &&
-    listed.every((each) => isBare(each) || isScheduled(each.path));
+  const isOrdinary = counts.protection === Protection.PENDING;
   const text = `Of ${counted(all, "path")}: ${parts.join(", ")}.${isOrdinary ? " The next capture stores them." : ""}`;
   return { level: isOrdinary ? "info" : "warn", text: text + excluded };
 }

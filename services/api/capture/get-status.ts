@@ -5,8 +5,10 @@ import type { StatusCounts, StatusEvent } from "../../capture/status.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { coverageAt, schedulesFor } from "./coverage.js";
 import { shownExcludes, toProblem, toRoom } from "./messages.js";
 import { readTree } from "./tree.js";
+import { Verdict } from "./verdict.js";
 
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
@@ -19,21 +21,27 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const exclude = await on.schedules.withStored(tree, asked);
     const storedExclude = shownExcludes(exclude.slice(asked.length), rights);
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
-    for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal }))
-      yield { event: toEvent(event, storedExclude) };
+    // The comparison is of use also when the record of a scheduled capture is damaged. The tree is not safe then.
+    const coverage = await schedulesFor(on, rights)
+      .then((schedules) => coverageAt(on, tree, schedules, rights))
+      .catch(() => undefined);
+    const verdict = new Verdict(tree, coverage);
+    const onEntry = verdict.add.bind(verdict);
+    for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {
+      if ("summary" in event) {
+        const { summary, isGone: gone, room } = event;
+        const judged = verdict.of(summary, gone, await on.history.snapshots());
+        const value = { ...toCounts(summary), ...judged, room: toRoom(room), gone, storedExclude };
+        yield { event: { case: "summary", value } };
+      } else yield { event: toEvent(event) };
+    }
   };
 
 function toEvent(
-  event: StatusEvent,
-  storedExclude: string[],
+  event: Exclude<StatusEvent, { summary: unknown }>,
 ): MessageInitShape<typeof GetStatusResponseSchema>["event"] {
   if ("problem" in event) return { case: "problem", value: toProblem(event.problem) };
   if ("progress" in event) return { case: "progress", value: toCounts(event.progress) };
-  if ("summary" in event)
-    return {
-      case: "summary",
-      value: { ...toCounts(event.summary), room: toRoom(event.room), gone: event.isGone, storedExclude },
-    };
   const { path, state, type, sizeBytes, entriesBelow, isUnsteady } = event.entry;
   const sizes = { sizeBytes: BigInt(sizeBytes), entriesBelow: BigInt(entriesBelow) };
   return { case: "entry", value: { path, state: STATES[state], type: TYPES[type], ...sizes, unsteady: isUnsteady } };

@@ -1,13 +1,14 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
-import type { CaptureSchedule, RestorePoints } from "#gen/capture_service_pb.js";
+import type { RestorePoints } from "#gen/capture_service_pb.js";
 import { isPlainGlob } from "../../model/exclude.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
-import { toListed, toSchedule } from "./messages.js";
+import { coverageAt, schedulesFor } from "./coverage.js";
+import { toSchedule } from "./messages.js";
 import { readTree } from "./tree.js";
 
 const INTERVAL_MS_MIN = 1_000;
@@ -45,16 +46,12 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     return { deleted };
   },
 
-  async listCaptureSchedules({ volume }, { rights }) {
+  async listCaptureSchedules({ volume, coveragePath }, { rights }) {
     checkVolume(volume, on.volumeName);
-    const found: CaptureSchedule[] = [];
-    for (const { name, schedule, runs } of await on.schedules.all()) {
-      // Its globs and counts tell of the whole tree. A damaged schedule has no path, and is an incident.
-      if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
-      const last = await on.schedules.capture(name, runs.at(-1));
-      found.push(toSchedule(schedule, last && toListed(on.volumeName, last, rights)));
-    }
-    return { schedules: found };
+    const schedules = await schedulesFor(on, rights);
+    if (coveragePath === undefined) return { schedules };
+    const path = canonicalDirectory(coveragePath, "coverage_path");
+    return { schedules, coverage: { trees: await coverageAt(on, path, schedules, rights) } };
   },
 });
 

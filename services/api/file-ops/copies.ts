@@ -41,7 +41,7 @@ export class Copies {
 
   private async revision(path: FilePath, revision: number): Promise<Copied> {
     const { content } = await this.revisions.find(path, revision);
-    if (!content) refuse("revision", `${revision} has no content`);
+    if (!content) refuse("revision", `${revision} has no content`, "content");
     return { content, revision, attributes: content, read: () => empty() };
   }
 

@@ -200,7 +200,7 @@ export class ExecuteTransaction {
     // The revision is checked now, but its content is read when it is needed: a thousand would fill the memory (I14).
     const find = async (): Promise<Content> => {
       const { content } = await this.revisions.find(path, revision);
-      return content ?? refuse(field, `${revision} has no content`);
+      return content ?? refuse(field, `${revision} has no content`, "content");
     };
     const { mode, sizeBytes } = await find();
     return { kind: "ROLLBACK" as const, source: { from: "revision" as const, path, revision, sizeBytes, find }, mode };

@@ -1,15 +1,29 @@
 import { PathNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { linkWarning, type Resolution, resolve } from "../deployed/resolution.js";
 import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 
 export const statFile =
-  ({ mutations: { volumeName, files } }: ApiDependencies): Handler<"statFile"> =>
-  async ({ volume, path, verify }) => {
+  (on: ApiDependencies): Handler<"statFile"> =>
+  async ({ volume, path, verify, resolve: query }, context) => {
+    const { volumeName, files } = on.mutations;
     checkVolume(volume, volumeName);
+    if (query) {
+      const resolution = await resolve(on, canonicalDirectory(path), query.point, context);
+      return { resolution: resolution ? toResolution(resolution) : {} };
+    }
     const found = await files.stat(canonicalDirectory(path));
     const info = verify ? await files.verified(found) : found;
     if (!info) throw new PathNotFoundError({ path });
     return { file: toFileInfo(volumeName, { xattrs: found.xattrs, ...info }) };
   };
+
+const toResolution = (resolution: Resolution) => ({
+  linkPath: resolution.link,
+  linkTarget: resolution.target,
+  currentRelease: BigInt(resolution.current ?? 0),
+  releasePath: resolution.path ?? "",
+  linkWarning: linkWarning(resolution),
+});

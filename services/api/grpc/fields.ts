@@ -141,8 +141,8 @@ export function checkPageSize(pageSize: number): number {
   return Math.min(pageSize || 100, 1000);
 }
 
-export function refuse(field: string, problem: string): never {
-  throw new ArgumentInvalidError({ field, problem });
+export function refuse(field: string, problem: string, lacks?: "content"): never {
+  throw new ArgumentInvalidError({ field, problem, lacks });
 }
 
 /** Refuses a precondition on a directory, which has no etag and no revision to compare. */

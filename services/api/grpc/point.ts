@@ -1,5 +1,6 @@
 import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Point as PointMessage } from "#gen/common_pb.js";
+import type { ExportTreeRequest, StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { type FilePath, isWithin } from "../../model/path.js";
@@ -81,4 +82,14 @@ export function readTime(time: Timestamp, field: string): number {
   if (timeMs > Date.now() + FUTURE_MS_MAX) refuse(field, "lies in the future");
   if (time.seconds < SECONDS_MIN || time.nanos < 0 || time.nanos >= 1e9) refuse(field, "is no valid timestamp");
   return timeMs;
+}
+
+/** The point of the request, and the name of its field. */
+export function pointOf({
+  point,
+}: ExportTreeRequest | StartRestoreRequest): [Pick<PointMessage, "kind"> | undefined, string] {
+  if (point.case === "asOfTime") return [{ kind: { case: "time", value: point.value } }, "as_of_time"];
+  if (point.case === "asOfOperation") return [{ kind: { case: "operation", value: point.value } }, "as_of_operation"];
+  if (point.case === "asOfSnapshot") return [{ kind: { case: "snapshot", value: point.value } }, "as_of_snapshot"];
+  return [undefined, "point"];
 }

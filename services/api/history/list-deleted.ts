@@ -9,11 +9,12 @@ import { TreeWalk } from "../../past/tree-walk.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
-import { canonicalDirectory, checkPageSize, checkVolume } from "../grpc/fields.js";
+import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
+import { summaryOf } from "./deletion-summary.js";
 import { checkPlace, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 
 /** The id of the listing, and the last path that was looked at. */
@@ -28,16 +29,28 @@ export const listDeleted =
     const [id = randomBytes(12).toString("base64url"), after] = fromToken(request.pageToken, TOKEN) ?? [];
     if (after !== undefined && problemOfPath(checkPlace(Buffer.from(after), tree).toString())) refuseToken();
     const deleted = new DeletedPaths(past, new TreeWalk(past, tree, [undefined], context, id), context);
+    const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
+    async function* found(isRecursive: boolean, from?: string) {
+      for await (const { path, deleted: gone } of deleted.looks(isRecursive, from as FilePath | undefined)) {
+        context.signal.throwIfAborted();
+        const type = gone && FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
+        const entry =
+          gone && create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
+        yield { path, entry };
+      }
+    }
+    if (request.summarize) {
+      if (tree === "" || (await past.files.peekAnyway(tree)))
+        refuse("path", "exists, so it has no deletion to take back");
+      const captured = (await history.captures()).filter(({ path }) => context.rights.mayReadAll(path));
+      return { summary: await summaryOf(tree, found(true), captured) };
+    }
 
     const untilMs = performance.now() + PAGE_MS_MAX;
     const room = new Room();
     const entries: DeletedEntry[] = [];
-    const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     let [last, nextPageToken] = ["", ""];
-    for await (const { path, deleted: gone } of deleted.looks(request.recursive, after as FilePath | undefined)) {
-      const type = gone && FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
-      const entry =
-        gone && create(DeletedEntrySchema, { path, type, last: shown(gone.last), deletion: shown(gone.deletion) });
+    for await (const { path, entry } of found(request.recursive, after)) {
       const isFull = entry && (entries.length === size || !room.takes(DeletedEntrySchema, entry));
       if (last !== "" && (isFull || performance.now() > untilMs)) {
         nextPageToken = toToken([id, last]);

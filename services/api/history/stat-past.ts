@@ -32,7 +32,7 @@ export const statPast =
 export async function requiredPoint(
   on: ApiDependencies,
   path: FilePath | "",
-  point: Point | undefined,
+  point: Pick<Point, "kind"> | undefined,
   rights: Rights,
 ) {
   return (await readPoint(point, "point", path, rights, on)) ?? refuse("point", "must be set");
@@ -42,7 +42,7 @@ export async function requiredPoint(
 export async function entryAt(
   on: ApiDependencies,
   path: FilePath | "",
-  wanted: Point | undefined,
+  wanted: Pick<Point, "kind"> | undefined,
   context: Context,
 ): Promise<Entry & { readonly pointNote: string }> {
   const point = await requiredPoint(on, path, wanted, context.rights);

@@ -1,10 +1,8 @@
-import type { Point } from "#gen/common_pb.js";
-import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { drawFor } from "../../access/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
-import { readPoint } from "../grpc/point.js";
+import { pointOf, readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 
 export function exportTree(dependencies: ApiDependencies): Handler<"exportTree"> {
@@ -30,12 +28,4 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
       if (point) await history.release(hold).catch(() => undefined);
     }
   };
-}
-
-/** The point of the request, and the name of its field. */
-function pointOf({ point }: ExportTreeRequest): [Pick<Point, "kind"> | undefined, string] {
-  if (point.case === "asOfTime") return [{ kind: { case: "time", value: point.value } }, "as_of_time"];
-  if (point.case === "asOfOperation") return [{ kind: { case: "operation", value: point.value } }, "as_of_operation"];
-  if (point.case === "asOfSnapshot") return [{ kind: { case: "snapshot", value: point.value } }, "as_of_snapshot"];
-  return [undefined, "point"];
 }

@@ -28,6 +28,7 @@ export const purgeRevisions =
         head.content
           ? "is the newest one, which stays; overwrite or delete the file first, through the service"
           : "is the newest one, and has no content; without a revision, a purge removes a deleted path altogether",
+        head.content ? undefined : "content",
       );
     const purged = await history.purge({ path, revision, isRecursive, keepsLive, dryRun, signal });
     if (purged.removed.revisions + purged.removed.paths === 0) audit?.changesNothing();

@@ -23,7 +23,7 @@ export const rollbackFile =
 
 /** The change that gives `path` the content of one of its revisions again. */
 export function rollbackTo(path: FilePath, { content, revision }: RevisionInfo): Omit<Intent, "precondition"> {
-  if (!content) refuse("revision", `${revision} has no content`);
+  if (!content) refuse("revision", `${revision} has no content`, "content");
   const { sizeBytes, mode, link } = content;
   const source = { from: "revision" as const, path, revision, sizeBytes, find: async () => content };
   return { path, kind: "ROLLBACK", source, mode, isLink: link !== undefined };

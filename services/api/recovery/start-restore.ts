@@ -12,6 +12,7 @@ import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { resolveRestore } from "../deployed/restore.js";
 import type { CallContext } from "../grpc/call.js";
 import {
   canonicalDirectory,
@@ -28,6 +29,7 @@ import {
 import { type PointParts, readSnapshot, readTime } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { followedBy } from "../jobs.js";
+import { suspectsFor } from "../snapshots/messages.js";
 import { askedOf, toRestore } from "./messages.js";
 
 const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
@@ -42,17 +44,23 @@ export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy
   POLICIES[policy] ?? refuse(field, "is a value that this server does not know");
 
 export const startRestore =
-  ({ mutations, restores, history }: ApiDependencies): Handler<"startRestore"> =>
+  (on: ApiDependencies): Handler<"startRestore"> =>
   async (sent, context) => {
+    const { mutations, restores, history } = on;
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
+    // The job shows the request as it was sent, so a repeat finds it also after the link has changed.
+    const { request: resolved, switchTo, warning } = await resolveRestore(on, sent, context);
     const { shown, read } =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
-        : { shown: sent, read: await readRestore(sent, { restores, history }, context) };
+        : { shown: sent, read: { ...(await readRestore(resolved, on, context)), switchTo } };
     const request = { ...read, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
+    const warnings = warning ? [warning] : [];
+    if (request.snapshot && (await suspectsFor(on, rights))(request.snapshot))
+      warnings.push(`the snapshot ${request.snapshot.name} may hold the damage of an alarm`);
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // Also for a dry run: its job is stored, and any replica may take it over.
@@ -74,6 +82,7 @@ export const startRestore =
     const { job } = view;
     return {
       restoreId: job.id,
+      warnings,
       requestId: job.requestId || job.id,
       traceId: job.traceId,
       restore: await toRestore(view, restores, rights),

@@ -3,6 +3,7 @@ import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import type { CreateSnapshotRequest } from "#gen/snapshot_service_pb.js";
 import { DrainingError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
+import type { Snapshot } from "../../model/snapshot.js";
 import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
@@ -10,7 +11,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
-import { toSnapshot } from "./messages.js";
+import { suspectsFor, toSnapshot } from "./messages.js";
 import { SnapshotRun } from "./snapshot-run.js";
 
 const PROGRESS_MS = 1_000;
@@ -26,9 +27,11 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const underLock = readLockId(request.lockId, "lock_id");
     mutations.enter();
     const permit = context.rights.permit(context.caller);
+    const shown = async (made: Snapshot) =>
+      toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights));
     const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) context.audit?.repeats();
-    if (earlier) return yield { snapshot: toSnapshot(earlier, context.rights), replayed: true };
+    if (earlier) return yield { snapshot: await shown(earlier), replayed: true };
     await dependencies.clientLocks.assertLasts({ underLock, identity: wish.identity }, wish.path);
     await admitNames(history, [wish.path], context.signal);
     const run = new SnapshotRun(dependencies, wish, permit);
@@ -44,7 +47,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
       }
       const snapshot = await making;
       const marks = { unsteadyPaths: run.summary?.unsteady.first, limitedByOlderReplica: run.summary?.isLimited };
-      yield { progress, snapshot: toSnapshot(snapshot, context.rights), leftOut, ...marks };
+      yield { progress, snapshot: await shown(snapshot), leftOut, ...marks };
     } finally {
       stop.abort(new DrainingError());
     }

@@ -4,6 +4,7 @@ import { type CapturedStateSchema, SnapshotRole, type SnapshotSchema } from "#ge
 import type { CapturedTree } from "../../model/captured-state.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { shownExcludes } from "../capture/messages.js";
+import type { ApiDependencies } from "../dependencies.js";
 import type { Rights } from "../grpc/rights.js";
 
 const ROLES = {
@@ -12,7 +13,19 @@ const ROLES = {
   "good state": SnapshotRole.GOOD_STATE,
 };
 
-export function toSnapshot(snapshot: Snapshot, rights: Rights): MessageInitShape<typeof SnapshotSchema> {
+type IsSuspect = (snapshot: Snapshot) => boolean;
+
+/** Tells whether a snapshot may hold the damage of an alarm in whose tree the caller may read something. */
+export async function suspectsFor({ alarms }: ApiDependencies, rights: Rights): Promise<IsSuspect> {
+  const ids = new Set((await alarms.suspects()).flatMap((each) => (rights.mayReadIn(each.tree) ? each.snapshots : [])));
+  return ({ id }) => ids.has(id);
+}
+
+export function toSnapshot(
+  snapshot: Snapshot,
+  rights: Rights,
+  isSuspect?: IsSuspect,
+): MessageInitShape<typeof SnapshotSchema> {
   const { id, name, path, timeMs, expireMs, identity, exclude, hasCapture, leftOut, uncaptured } = snapshot;
   const mayReadAll = rights.mayReadAll(path);
   const pathHidden = path !== "" && !rights.mayRead(path);
@@ -26,6 +39,7 @@ export function toSnapshot(snapshot: Snapshot, rights: Rights): MessageInitShape
     identity,
     exclude: mayReadAll ? shownExcludes(exclude, rights) : [],
     role: snapshot.role && ROLES[snapshot.role.is],
+    suspect: isSuspect?.(snapshot) ?? false,
     captured: hasCapture,
     leftOutCount: BigInt(mayReadAll ? leftOut : 0),
     unsteadyCount: BigInt(mayReadAll ? (snapshot.unsteady ?? 0) : 0),

@@ -1,31 +1,40 @@
 import { isWithin } from "../../model/path.js";
+import { shownOf } from "../../model/release.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { checkSnapshotName, findSnapshot } from "../grpc/point.js";
+import type { Rights } from "../grpc/rights.js";
 import type { Services } from "../grpc/services.js";
-import { toCapturedStates, toSnapshot } from "./messages.js";
+import { suspectsFor, toCapturedStates, toSnapshot } from "./messages.js";
+
+/** The captures and snapshots at, above and below `path` that the caller may know, with those of its releases. */
+export async function listedAt(on: ApiDependencies, path: string, rights: Rights) {
+  // Otherwise a caller could find a tree that it may not know by trying paths.
+  const isAsked = (tree: string): boolean =>
+    path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
+  const shown = (await on.history.snapshots()).filter(
+    ({ path: tree }) => rights.mayKnowSnapshots(tree) && (isAsked(tree) || isAsked(shownOf(tree)?.path ?? tree)),
+  );
+  const captured = (await on.history.captures()).filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
+  const isSuspect = shown.length > 0 ? await suspectsFor(on, rights) : undefined;
+  return { snapshots: shown.map((each) => toSnapshot(each, rights, isSuspect)), captures: toCapturedStates(captured) };
+}
 
 /** The RPCs about snapshots that have been made. */
-export const snapshotHandlers = ({ volumeName, history }: ApiDependencies): Services["snapshots"] => ({
+export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => ({
   async getSnapshot({ volume, name }, { rights }) {
-    checkVolume(volume, volumeName);
-    return { snapshot: toSnapshot(await findSnapshot(name, "name", rights, history), rights) };
+    checkVolume(volume, on.volumeName);
+    const snapshot = await findSnapshot(name, "name", rights, on.history);
+    return { snapshot: toSnapshot(snapshot, rights, await suspectsFor(on, rights)) };
   },
 
-  async listSnapshots(request, { rights }) {
-    checkVolume(request.volume, volumeName);
-    const path = canonicalDirectory(request.path);
-    // Otherwise a caller could find a tree that it may not know by trying paths.
-    const isAsked = (tree: string): boolean =>
-      path === "" || ((isWithin(path, tree) || isWithin(tree, path)) && (rights.mayRead(tree) || rights.mayRead(path)));
-    const shown = (await history.snapshots()).filter(
-      (each) => rights.mayKnowSnapshots(each.path) && isAsked(each.path),
-    );
-    const captured = (await history.captures()).filter((each) => rights.mayReadAll(each.path) && isAsked(each.path));
-    return { snapshots: shown.map((each) => toSnapshot(each, rights)), captures: toCapturedStates(captured) };
+  async listSnapshots({ volume, path }, { rights }) {
+    checkVolume(volume, on.volumeName);
+    return await listedAt(on, canonicalDirectory(path), rights);
   },
 
   async deleteSnapshot({ volume, name, snapshotId }, { rights, audit }) {
+    const { volumeName, history } = on;
     checkVolume(volume, volumeName);
     checkSnapshotName(name, "name");
     // An earlier call may have removed it by a swap that is not durable yet.
@@ -36,7 +45,8 @@ export const snapshotHandlers = ({ volumeName, history }: ApiDependencies): Serv
       audit?.concerns([path]);
       if (rights.mayKnowSnapshots(path)) {
         rights.demandTree("delete", path);
-        if (await history.snapshotting.delete(snapshot)) return { snapshot: toSnapshot(snapshot, rights) };
+        const isSuspect = await suspectsFor(on, rights);
+        if (await history.snapshotting.delete(snapshot)) return { snapshot: toSnapshot(snapshot, rights, isSuspect) };
       } else rights.concealed = [path];
     }
     audit?.changesNothing();

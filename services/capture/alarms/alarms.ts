@@ -9,6 +9,7 @@ import { shellWord } from "../../model/shell-word.js";
 import type { Finding, Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import type { Suspects } from "../../monitoring/incidents/ledger.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { precautionsOf } from "./precautions.js";
@@ -97,6 +98,24 @@ export class Alarms {
     this.recorded = open;
   }
 
+  /** For each alarm, open or closed, the snapshots that may hold its damage. */
+  async suspects(): Promise<Suspects[]> {
+    // In this order, an alarm that is closed meanwhile is in at least one of the two.
+    const open = suspectsIn(await this.history.snapshots());
+    return [...open, ...(await this.incidents.ledger.suspects()).values()];
+  }
+
+  /** Stores the marks of an open alarm, and removes those whose snapshots are all gone. */
+  private async storeSuspects(id: string): Promise<void> {
+    const { ledger } = this.incidents;
+    const stored = await ledger.suspects();
+    const all = await this.history.snapshots();
+    const own = suspectsIn(all).find(({ incident }) => incident === id);
+    if (own?.snapshots.length) await ledger.addSuspects(own);
+    for (const [name, { snapshots }] of stored)
+      if (!all.some((each) => snapshots.includes(each.id))) await ledger.removeSuspects(name);
+  }
+
   /** Lets the good state go. It can be repeated. */
   async close(id: string): Promise<{ incident: Incident; wasOpen: boolean }> {
     const find = async () => (await this.incidents.ledger.all()).find(({ incident }) => incident.id === id)?.incident;
@@ -116,6 +135,8 @@ export class Alarms {
     const goes = (each: Snapshot) =>
       isKept(each) ||
       (each.role?.is === "precaution" && isWithin(each.path, incident.path) && each.timeMs <= incident.createTimeMs);
+    // The marks follow from the good state, so they are stored before it goes.
+    await orFromReserve(() => this.storeSuspects(id));
     if (kept.length > 0)
       await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !goes(each))));
     await orFromReserve(() => this.incidents.end(id));
@@ -125,6 +146,14 @@ export class Alarms {
 }
 
 const UNNAMED = { incarnation: "", subject: "", operation: "", revision: 0, traceId: "" };
+
+/** For each open alarm, the snapshots of its tree that follow its good state. */
+const suspectsIn = (all: readonly Snapshot[]): Suspects[] =>
+  all.flatMap(({ path: tree, role }, at) => {
+    if (role?.is !== "good state" || !role.finding) return [];
+    const later = all.slice(at + 1).filter(({ path }) => isWithin(path, tree) || isWithin(tree, path));
+    return { incident: role.incident, tree, snapshots: later.map(({ id }) => id) };
+  });
 
 /** The incidents of the open alarms of exactly that tree, oldest first. */
 const alarmsOf = (all: readonly Snapshot[], tree: string): string[] =>

@@ -137,7 +137,11 @@ export class Purge {
     // Retention or another purge may have forgotten the path since the call began.
     if (!(await unless(["ENOENT", "ENOTDIR"], this.dependencies.volume.peek(path))))
       throw new PathNotFoundError({ path }, "it has no revisions either, so there is nothing to purge.");
-    throw new ArgumentInvalidError({ field: "path", problem: "has no revisions, and a purge changes no live file" });
+    throw new ArgumentInvalidError({
+      field: "path",
+      problem: "has no revisions, and a purge changes no live file",
+      lacks: "revisions",
+    });
   }
 
   /** The sharers have to be found before the rewrite, which hands the bytes over to them. */

@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { z } from "zod";
 import { SingleFlight } from "../../model/serial.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
@@ -20,6 +21,12 @@ const DRAFT = "draft.";
 const DRAFT_MS_MAX = 3_600_000;
 /** The share of `incidentsMax` that stays when old incidents are removed, so that not every new one removes another. */
 export const KEPT_PART = 0.9;
+
+const SUSPECTS = "suspects.";
+
+/** The snapshots, by id, that may hold the damage of the alarm `incident` in `tree`. */
+const Suspects = z.object({ incident: z.string(), tree: z.string(), snapshots: z.array(z.number()) });
+export type Suspects = z.infer<typeof Suspects>;
 
 interface Leaf {
   readonly text: string;
@@ -54,6 +61,29 @@ export class Ledger {
   /** All incidents, newest first. */
   all(): Promise<readonly LedgerEntry[]> {
     return this.reading.run(() => this.readAll());
+  }
+
+  /** Stores marks durably. They are not in the manifest, because version 0.4.0 refuses one with a new field. */
+  async addSuspects(suspects: Suspects): Promise<void> {
+    await this.create(`${SUSPECTS}${ulid()}`, JSON.stringify(suspects));
+  }
+
+  /** The stored marks, by the names of their files. They stay when their incident is pruned. */
+  async suspects(): Promise<Map<string, Suspects>> {
+    const found = new Map<string, Suspects>();
+    for (const name of (await this.volume.list(this.volume.control(DIRECTORY))) ?? []) {
+      const leaf = name.startsWith(SUSPECTS) && ID.test(name.slice(SUSPECTS.length)) && (await this.leaf(name));
+      try {
+        if (leaf) found.set(name, Suspects.parse(JSON.parse(leaf.text)));
+      } catch {
+        // A damaged file must not keep snapshots from being listed and restored.
+      }
+    }
+    return found;
+  }
+
+  async removeSuspects(name: string): Promise<void> {
+    await succeeded(this.volume.unlink(this.name(name)), ["ENOENT"]);
   }
 
   private name(leaf: string) {

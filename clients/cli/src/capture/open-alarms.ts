@@ -1,4 +1,4 @@
-import { type Incident, overlaps, SafefileError, type Snapshot } from "@safefile/client";
+import { type Incident, overlaps, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
 
@@ -12,13 +12,6 @@ export async function openAlarms({ client, signal }: CommandContext, path: strin
     if (!(error instanceof SafefileError)) throw error;
   }
   return alarms;
-}
-
-/** The snapshots that may hold the damage of an alarm: those of its tree that follow its good state in the list. */
-export function snapshotsAfter({ alarm }: Incident, oldestFirst: readonly Snapshot[]): Snapshot[] {
-  const at = oldestFirst.findIndex(({ name }) => name === alarm?.snapshot);
-  const good = oldestFirst[at];
-  return good ? oldestFirst.slice(at + 1).filter(({ path }) => overlaps(path, good.path)) : [];
 }
 
 /** Tells the caller that has just captured `path` of its open alarms. */

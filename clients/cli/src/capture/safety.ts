@@ -2,14 +2,12 @@
 import {
   AdminService,
   ageText,
-  type Coverage,
-  coverageOf,
   type GetVersionResponse,
   type Incident,
   type Mirror,
   overlaps,
   SafefileError,
-  SnapshotService,
+  type TreeCoverage,
 } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { alarmLines } from "../incidents.js";
@@ -75,22 +73,18 @@ export async function withHint(
 }
 
 async function treesPart(
-  { client, output, volume, signal }: CommandContext,
+  { client, output, signal }: CommandContext,
   path: string,
   { mayAdminister }: GetVersionResponse,
 ): Promise<Part> {
-  const [schedules, listed] = await Promise.all([
-    client.captures.schedules({ signal }),
-    client.call(SnapshotService.method.listSnapshots, { volume, path }, { signal }),
-  ]);
-  const trees = coverageOf(path, schedules, listed, Date.now());
+  const trees = await client.captures.coverage(path, { signal });
   const shown = trees.slice(0, TREES_MAX);
-  const of = (text: (tree: Coverage) => string): string[] => [
+  const of = (text: (tree: TreeCoverage) => string): string[] => [
     ...shown.map((tree) => (trees.length > 1 || tree.path !== path ? `${treeText(tree.path)}: ` : "") + text(tree)),
     ...(trees.length > shown.length ? [`and ${trees.length - shown.length} more, which --json lists`] : []),
   ];
-  const hasScheduleAbove = (tree: Coverage): boolean =>
-    schedules.some((each) => overlaps(each.path, tree.path) && each.path.length < tree.path.length);
+  const hasScheduleAbove = (tree: TreeCoverage): boolean =>
+    trees.some((each) => each.schedule && overlaps(each.path, tree.path) && each.path.length < tree.path.length);
   const advice = `${output.proposal`capture ${path} --every 10min --keep-daily 7`} stores a schedule`;
   return {
     document: { trees: trees.map(treeDocument) },
@@ -106,27 +100,26 @@ async function treesPart(
   };
 }
 
-const treeDocument = ({ path, schedule, captureMs, problem, restorePoints }: Coverage) => ({
+const treeDocument = ({ path, schedule, captureTime, problem, ...points }: TreeCoverage) => ({
   path,
   intervalMs: schedule?.interval ? msOf(schedule.interval) : null,
-  captureTime: captureMs === undefined ? null : new Date(captureMs).toISOString(),
+  captureTime: timeText(captureTime),
   problem,
-  restorePoints: restorePoints.length,
-  oldestRestorePointTime: timeText(restorePoints[0]?.createTime),
-  newestRestorePointTime: timeText(restorePoints.at(-1)?.createTime),
+  restorePoints: points.restorePointCount,
+  oldestRestorePointTime: timeText(points.oldestRestorePointTime),
+  newestRestorePointTime: timeText(points.newestRestorePointTime),
 });
 
-function captureText({ schedule, captureMs, problem }: Coverage, needsOwn: boolean): string {
-  const age = captureMs === undefined ? "none is recorded" : ageText(Date.now() - captureMs);
+function captureText({ schedule, captureTime, problem }: TreeCoverage, needsOwn: boolean): string {
+  const age = captureTime ? ageText(Date.now() - msOf(captureTime)) : "none is recorded";
   return `${age}${schedule ? `, every ${intervalText(schedule)}` : needsOwn ? ", no schedule" : ""}${problem && `; ${problem}`}`;
 }
 
-function pointsText({ schedule, restorePoints }: Coverage): string {
-  const ages = restorePoints.map(({ createTime }) => ageText(Date.now() - (createTime ? msOf(createTime) : 0)));
-  const found =
-    ages.length > 1
-      ? `${ages.length}, the oldest ${ages[0]}, the newest ${ages.at(-1)}`
-      : ages[0] && `1, made ${ages[0]}`;
+function pointsText({ schedule, restorePointCount: points, ...tree }: TreeCoverage): string {
+  const [oldest, newest] = [tree.oldestRestorePointTime, tree.newestRestorePointTime].map(
+    (time) => time && ageText(Date.now() - msOf(time)),
+  );
+  const found = points > 1 ? `${points}, the oldest ${oldest}, the newest ${newest}` : oldest && `1, made ${oldest}`;
   return `${found ?? "none"}${schedule && !schedule.keep ? "; the schedule has no --keep-daily or the like" : ""}`;
 }
 

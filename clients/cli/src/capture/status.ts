@@ -1,4 +1,11 @@
-import { EntryState, FileType, type StatusEntry, type StatusOptions, type StatusSummary } from "@safefile/client";
+import {
+  EntryState,
+  FileType,
+  Protection,
+  type StatusEntry,
+  type StatusOptions,
+  type StatusSummary,
+} from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
 import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
@@ -32,13 +39,20 @@ export async function status(context: CommandContext, typed: string | undefined,
   const { entriesExamined, entriesFailed, entriesSkipped, room, gone, storedExclude } = summary;
   const differing = differingIn(summary);
   const unlisted = differing + entriesFailed + entriesSkipped - listed;
-  const isProtected = differing + entriesFailed === 0n && !gone;
+  // A replica before version 0.5 sends only the counts.
+  const isJudged = summary.protection !== Protection.UNSPECIFIED;
+  const isProtected = isJudged ? summary.protection === Protection.COMPLETE : differing + entriesFailed === 0n && !gone;
   const command = `${output.proposal`capture ${path}`.slice(0, -1)}${excludeWords(flags)}\``;
   const safety = await safetyOf(context, path);
   // Damage that a capture has stored does not differ from the history.
-  const verdict = safety.document.alarms?.length ? "has an open alarm" : "is protected";
+  const verdict = summary.alarmOpen || safety.document.alarms?.length ? "has an open alarm" : "is protected";
   await output.item(
-    { ...summaryDocument(summary), protected: isProtected, ...safety.document },
+    {
+      ...summaryDocument(summary),
+      protected: isProtected,
+      ...(isJudged && { safe: summary.safe }),
+      ...safety.document,
+    },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
     storedExclude.length > 0
       ? `without what a schedule excludes: ${storedExclude.map(excludeText).join(", ")}`

@@ -64,7 +64,8 @@ export const snapshot = tool({
 });
 
 export const snapshots = tool({
-  description: "List snapshots, newest first. If the answer has nextOffset, there are more.",
+  description:
+    "List snapshots, newest first. A suspect one may hold damage. If the answer has nextOffset, there are more.",
   input: z.strictObject({
     path: defaulted(TEXT, "").describe("Only those that have this path, or lie below it"),
     offset: OFFSET,
@@ -76,9 +77,15 @@ export const snapshots = tool({
   },
 });
 
-function factsOf({ name, path, createTime, expireTime, leftOutCount }: Snapshot) {
+function factsOf({ name, path, createTime, expireTime, leftOutCount, suspect }: Snapshot) {
   const times = { createTime: timeText(createTime), expireTime: timeText(expireTime) };
-  return { snapshot: name, path: path || ".", ...times, leftOutCount: Number(leftOutCount) || undefined };
+  return {
+    snapshot: name,
+    path: path || ".",
+    ...times,
+    leftOutCount: Number(leftOutCount) || undefined,
+    suspect: suspect || undefined,
+  };
 }
 
 export const restore = tool({
@@ -111,8 +118,10 @@ export const restore = tool({
     const others = await othersIn(context, plan, name);
     const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
     const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();
-    if (dryRun) return { dryRun, refusedFor: unnamed.length > 0 ? unnamed : undefined, ...plan.answer(remarks) };
-    if (unnamed.length === 0) return (plan.changeCount > 0 ? await plan.apply() : plan).answer(remarks);
+    const mark = snapshot.suspect && { warning: "This snapshot may hold the damage of an alarm." };
+    if (dryRun)
+      return { ...mark, dryRun, refusedFor: unnamed.length > 0 ? unnamed : undefined, ...plan.answer(remarks) };
+    if (unnamed.length === 0) return { ...mark, ...(plan.changeCount > 0 ? await plan.apply() : plan).answer(remarks) };
     const paths = [...others].flatMap(([path, authors]) => (authors.some((by) => unnamed.includes(by)) ? path : []));
     throw new CliError(
       `The restore would take back what others changed in ${count(paths.length, "file")}. Nothing was changed; ` +

@@ -1,6 +1,6 @@
-import { posix } from "node:path";
 import { type FileInfo, FileType, isReason, type Revision, type TreeStep } from "@safefile/client";
-import { bytesOfSpelling, spelled } from "#services/model/spelling.js";
+import { releaseNote, releaseOf, releaseTarget } from "@safefile/client/internal/paths/release-link";
+import { bytesOfSpelling } from "#services/model/spelling.js";
 import { baseName, type CommandContext } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { unlessNotFound } from "./target-tree.js";
@@ -8,15 +8,6 @@ import { unlessNotFound } from "./target-tree.js";
 const NUMBERED = /^([1-9]\d{0,14})(\.json|\.new)?$/;
 /** So many revisions of the link are searched for the release that it has left. */
 const REVISIONS_MAX = 100;
-
-/** The number of the release that a link at `path` leads to, whether that is there or not. */
-export function releaseOf(path: string, link: Pick<FileInfo, "linkTarget"> | undefined): number | undefined {
-  const [directory, name = "", ...more] = posix.join(spelled(link?.linkTarget ?? ""), ".").split("/");
-  const [, digits, ending] = NUMBERED.exec(name) ?? [];
-  return directory === `${baseName(path)}.releases` && digits && !ending && more.length === 0
-    ? Number(digits)
-    : undefined;
-}
 
 /**
  * The releases of a path. The path is a link to `PATH.releases/N`. A release is built together with its mark, `N.new`. The
@@ -68,7 +59,7 @@ export class Releases {
 
   /** The release that the link leads to. */
   get current(): number | undefined {
-    const number = releaseOf(this.path, this.found);
+    const number = releaseOf(this.path, this.found?.linkTarget);
     return number && this.trees.has(number) ? number : undefined;
   }
 
@@ -79,7 +70,7 @@ export class Releases {
     let left = REVISIONS_MAX;
     try {
       for await (const revision of client.revisions(this.path, { signal })) {
-        const number = releaseOf(this.path, revision);
+        const number = releaseOf(this.path, revision.linkTarget);
         if (number && this.trees.has(number)) return number;
         if (--left === 0) break;
       }
@@ -138,7 +129,7 @@ export class Releases {
   }
 
   noteStep(number: number, previous: number | undefined): TreeStep {
-    const data = Buffer.from(`${JSON.stringify({ previous: previous ?? null })}\n`);
+    const data = Buffer.from(releaseNote(previous));
     return { action: "write", path: `${this.pathOf(number)}.json`, data, ifRevision: 0 };
   }
 
@@ -159,7 +150,7 @@ export class Releases {
   }
 
   private targetOf(number: number): Uint8Array {
-    return bytesOfSpelling(`${baseName(this.directory)}/${number}`);
+    return bytesOfSpelling(releaseTarget(this.path, number));
   }
 }
 

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/capture_service.proto.
  */
 export const file_safefile_v1_capture_service: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUimQMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSIAoYbGltaXRlZF9ieV9vbGRlcl9yZXBsaWNhGCkgASgIIjcKC0NhcHR1cmVSb29tEhQKDG5lZWRlZF9ieXRlcxgBIAEoAxISCgpmcmVlX2J5dGVzGAIgASgDIk0KDkNhcHR1cmVQcm9ibGVtEgwKBHBhdGgYASABKAkSDAoEbmFtZRgCIAEoDBIOCgZyZWFzb24YBCABKAkSDwoHc2tpcHBlZBgFIAEoCCKoAwoHQ2FwdHVyZRISCgpjYXB0dXJlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2dyZXNzEi0KCHByb2JsZW1zGAQgAygLMhsuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2JsZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJEhAKCGlkZW50aXR5GAogASgJEhEKCXRha2VvdmVycxgLIAEoBRIRCglzY2hlZHVsZWQYDCABKAgSFgoOdW5zdGVhZHlfcGF0aHMYKCADKAkiJwoRR2V0Q2FwdHVyZVJlcXVlc3QSEgoKY2FwdHVyZV9pZBgBIAEoCSI7ChJHZXRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiYQoTTGlzdENhcHR1cmVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSEwoLYWN0aXZlX29ubHkYAiABKAgSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiVwoUTGlzdENhcHR1cmVzUmVzcG9uc2USJgoIY2FwdHVyZXMYASADKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIpChNXYXRjaENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPQoUV2F0Y2hDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiKgoUQ2FuY2VsQ2FwdHVyZVJlcXVlc3QSEgoKY2FwdHVyZV9pZBgBIAEoCSI+ChVDYW5jZWxDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiZAoQR2V0U3RhdHVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdleGNsdWRlGAMgAygJEgwKBGZvbGQYBCABKAgSEwoLZW50cmllc19tYXgYBSABKAUipQEKC1N0YXR1c0VudHJ5EgwKBHBhdGgYASABKAkSJgoFc3RhdGUYAiABKA4yFy5zYWZlZmlsZS52MS5FbnRyeVN0YXRlEiMKBHR5cGUYAyABKA4yFS5zYWZlZmlsZS52MS5GaWxlVHlwZRISCgpzaXplX2J5dGVzGAQgASgDEhUKDWVudHJpZXNfYmVsb3cYBSABKAMSEAoIdW5zdGVhZHkYKCABKAgipQIKDVN0YXR1c1N1bW1hcnkSGAoQZW50cmllc19leGFtaW5lZBgBIAEoAxIbChNlbnRyaWVzX3VucHJvdGVjdGVkGAIgASgDEhcKD2VudHJpZXNfY2hhbmdlZBgDIAEoAxIXCg9lbnRyaWVzX2RlbGV0ZWQYBCABKAMSFgoOZW50cmllc19mYWlsZWQYBSABKAMSFwoPZW50cmllc19za2lwcGVkGAYgASgDEhIKCnNpemVfYnl0ZXMYByABKAMSJgoEcm9vbRgIIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEgwKBGdvbmUYFCABKAgSFgoOc3RvcmVkX2V4Y2x1ZGUYFSADKAkSGAoQZW50cmllc191bnN0ZWFkeRgoIAEoAyLWAQoRR2V0U3RhdHVzUmVzcG9uc2USKQoFZW50cnkYASABKAsyGC5zYWZlZmlsZS52MS5TdGF0dXNFbnRyeUgAEi4KB3Byb2JsZW0YAiABKAsyGy5zYWZlZmlsZS52MS5DYXB0dXJlUHJvYmxlbUgAEi4KCHByb2dyZXNzGAMgASgLMhouc2FmZWZpbGUudjEuU3RhdHVzU3VtbWFyeUgAEi0KB3N1bW1hcnkYBCABKAsyGi5zYWZlZmlsZS52MS5TdGF0dXNTdW1tYXJ5SABCBwoFZXZlbnQi9gEKD0NhcHR1cmVTY2hlZHVsZRIMCgRwYXRoGAEgASgJEg8KB2V4Y2x1ZGUYAiADKAkSKwoIaW50ZXJ2YWwYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEAoIaWRlbnRpdHkYBCABKAkSLwoLdXBkYXRlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEioKDGxhc3RfY2FwdHVyZRgGIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUSKAoEa2VlcBgHIAEoCzIaLnNhZmVmaWxlLnYxLlJlc3RvcmVQb2ludHMiXQoNUmVzdG9yZVBvaW50cxIMCgRsYXN0GAEgASgFEg4KBmhvdXJseRgCIAEoBRINCgVkYWlseRgDIAEoBRIOCgZ3ZWVrbHkYBCABKAUSDwoHbW9udGhseRgFIAEoBSKhAQoZU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdleGNsdWRlGAMgAygJEisKCGludGVydmFsGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEigKBGtlZXAYBSABKAsyGi5zYWZlZmlsZS52MS5SZXN0b3JlUG9pbnRzIkwKGlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEi4KCHNjaGVkdWxlGAEgASgLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVNjaGVkdWxlIjwKHERlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkiMAodRGVsZXRlQ2FwdHVyZVNjaGVkdWxlUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoCCItChtMaXN0Q2FwdHVyZVNjaGVkdWxlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJIk8KHExpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USLwoJc2NoZWR1bGVzGAEgAygLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVNjaGVkdWxlIkUKFENoZWNrRXhjbHVkZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkiKQoVQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlEhAKCHdhcm5pbmdzGAEgAygJKsABCgxDYXB0dXJlU3RhdGUSHQoZQ0FQVFVSRV9TVEFURV9VTlNQRUNJRklFRBAAEhkKFUNBUFRVUkVfU1RBVEVfUlVOTklORxABEhsKF0NBUFRVUkVfU1RBVEVfU1VDQ0VFREVEEAISIgoeQ0FQVFVSRV9TVEFURV9QQVJUSUFMTFlfRkFJTEVEEAMSGAoUQ0FQVFVSRV9TVEFURV9GQUlMRUQQBBIbChdDQVBUVVJFX1NUQVRFX0NBTkNFTExFRBAFKngKCkVudHJ5U3RhdGUSGwoXRU5UUllfU1RBVEVfVU5TUEVDSUZJRUQQABIbChdFTlRSWV9TVEFURV9VTlBST1RFQ1RFRBABEhcKE0VOVFJZX1NUQVRFX0NIQU5HRUQQAhIXChNFTlRSWV9TVEFURV9ERUxFVEVEEAMyogcKDkNhcHR1cmVTZXJ2aWNlElMKDFN0YXJ0Q2FwdHVyZRIgLnNhZmVmaWxlLnYxLlN0YXJ0Q2FwdHVyZVJlcXVlc3QaIS5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXNwb25zZRJNCgpHZXRDYXB0dXJlEh4uc2FmZWZpbGUudjEuR2V0Q2FwdHVyZVJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRDYXB0dXJlUmVzcG9uc2USUwoMTGlzdENhcHR1cmVzEiAuc2FmZWZpbGUudjEuTGlzdENhcHR1cmVzUmVxdWVzdBohLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlc1Jlc3BvbnNlElUKDFdhdGNoQ2FwdHVyZRIgLnNhZmVmaWxlLnYxLldhdGNoQ2FwdHVyZVJlcXVlc3QaIS5zYWZlZmlsZS52MS5XYXRjaENhcHR1cmVSZXNwb25zZTABElYKDUNhbmNlbENhcHR1cmUSIS5zYWZlZmlsZS52MS5DYW5jZWxDYXB0dXJlUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkNhbmNlbENhcHR1cmVSZXNwb25zZRJMCglHZXRTdGF0dXMSHS5zYWZlZmlsZS52MS5HZXRTdGF0dXNSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuR2V0U3RhdHVzUmVzcG9uc2UwARJlChJTZXRDYXB0dXJlU2NoZWR1bGUSJi5zYWZlZmlsZS52MS5TZXRDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Gicuc2FmZWZpbGUudjEuU2V0Q2FwdHVyZVNjaGVkdWxlUmVzcG9uc2USbgoVRGVsZXRlQ2FwdHVyZVNjaGVkdWxlEikuc2FmZWZpbGUudjEuRGVsZXRlQ2FwdHVyZVNjaGVkdWxlUmVxdWVzdBoqLnNhZmVmaWxlLnYxLkRlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEmsKFExpc3RDYXB0dXJlU2NoZWR1bGVzEiguc2FmZWZpbGUudjEuTGlzdENhcHR1cmVTY2hlZHVsZXNSZXF1ZXN0Gikuc2FmZWZpbGUudjEuTGlzdENhcHR1cmVTY2hlZHVsZXNSZXNwb25zZRJWCg1DaGVja0V4Y2x1ZGVzEiEuc2FmZWZpbGUudjEuQ2hlY2tFeGNsdWRlc1JlcXVlc3QaIi5zYWZlZmlsZS52MS5DaGVja0V4Y2x1ZGVzUmVzcG9uc2ViBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUimQMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSIAoYbGltaXRlZF9ieV9vbGRlcl9yZXBsaWNhGCkgASgIIjcKC0NhcHR1cmVSb29tEhQKDG5lZWRlZF9ieXRlcxgBIAEoAxISCgpmcmVlX2J5dGVzGAIgASgDIk0KDkNhcHR1cmVQcm9ibGVtEgwKBHBhdGgYASABKAkSDAoEbmFtZRgCIAEoDBIOCgZyZWFzb24YBCABKAkSDwoHc2tpcHBlZBgFIAEoCCKoAwoHQ2FwdHVyZRISCgpjYXB0dXJlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2dyZXNzEi0KCHByb2JsZW1zGAQgAygLMhsuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2JsZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJEhAKCGlkZW50aXR5GAogASgJEhEKCXRha2VvdmVycxgLIAEoBRIRCglzY2hlZHVsZWQYDCABKAgSFgoOdW5zdGVhZHlfcGF0aHMYKCADKAkiJwoRR2V0Q2FwdHVyZVJlcXVlc3QSEgoKY2FwdHVyZV9pZBgBIAEoCSI7ChJHZXRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiYQoTTGlzdENhcHR1cmVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSEwoLYWN0aXZlX29ubHkYAiABKAgSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiVwoUTGlzdENhcHR1cmVzUmVzcG9uc2USJgoIY2FwdHVyZXMYASADKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIpChNXYXRjaENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPQoUV2F0Y2hDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiKgoUQ2FuY2VsQ2FwdHVyZVJlcXVlc3QSEgoKY2FwdHVyZV9pZBgBIAEoCSI+ChVDYW5jZWxDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUiZAoQR2V0U3RhdHVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdleGNsdWRlGAMgAygJEgwKBGZvbGQYBCABKAgSEwoLZW50cmllc19tYXgYBSABKAUipQEKC1N0YXR1c0VudHJ5EgwKBHBhdGgYASABKAkSJgoFc3RhdGUYAiABKA4yFy5zYWZlZmlsZS52MS5FbnRyeVN0YXRlEiMKBHR5cGUYAyABKA4yFS5zYWZlZmlsZS52MS5GaWxlVHlwZRISCgpzaXplX2J5dGVzGAQgASgDEhUKDWVudHJpZXNfYmVsb3cYBSABKAMSEAoIdW5zdGVhZHkYKCABKAgi9AIKDVN0YXR1c1N1bW1hcnkSGAoQZW50cmllc19leGFtaW5lZBgBIAEoAxIbChNlbnRyaWVzX3VucHJvdGVjdGVkGAIgASgDEhcKD2VudHJpZXNfY2hhbmdlZBgDIAEoAxIXCg9lbnRyaWVzX2RlbGV0ZWQYBCABKAMSFgoOZW50cmllc19mYWlsZWQYBSABKAMSFwoPZW50cmllc19za2lwcGVkGAYgASgDEhIKCnNpemVfYnl0ZXMYByABKAMSJgoEcm9vbRgIIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEgwKBGdvbmUYFCABKAgSFgoOc3RvcmVkX2V4Y2x1ZGUYFSADKAkSGAoQZW50cmllc191bnN0ZWFkeRgoIAEoAxIrCgpwcm90ZWN0aW9uGB4gASgOMhcuc2FmZWZpbGUudjEuUHJvdGVjdGlvbhISCgphbGFybV9vcGVuGB8gASgIEgwKBHNhZmUYICABKAgi1gEKEUdldFN0YXR1c1Jlc3BvbnNlEikKBWVudHJ5GAEgASgLMhguc2FmZWZpbGUudjEuU3RhdHVzRW50cnlIABIuCgdwcm9ibGVtGAIgASgLMhsuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2JsZW1IABIuCghwcm9ncmVzcxgDIAEoCzIaLnNhZmVmaWxlLnYxLlN0YXR1c1N1bW1hcnlIABItCgdzdW1tYXJ5GAQgASgLMhouc2FmZWZpbGUudjEuU3RhdHVzU3VtbWFyeUgAQgcKBWV2ZW50IvYBCg9DYXB0dXJlU2NoZWR1bGUSDAoEcGF0aBgBIAEoCRIPCgdleGNsdWRlGAIgAygJEisKCGludGVydmFsGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCGlkZW50aXR5GAQgASgJEi8KC3VwZGF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIqCgxsYXN0X2NhcHR1cmUYBiABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlEigKBGtlZXAYByABKAsyGi5zYWZlZmlsZS52MS5SZXN0b3JlUG9pbnRzIl0KDVJlc3RvcmVQb2ludHMSDAoEbGFzdBgBIAEoBRIOCgZob3VybHkYAiABKAUSDQoFZGFpbHkYAyABKAUSDgoGd2Vla2x5GAQgASgFEg8KB21vbnRobHkYBSABKAUioQEKGVNldENhcHR1cmVTY2hlZHVsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIrCghpbnRlcnZhbBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIoCgRrZWVwGAUgASgLMhouc2FmZWZpbGUudjEuUmVzdG9yZVBvaW50cyJMChpTZXRDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRIuCghzY2hlZHVsZRgBIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZSI8ChxEZWxldGVDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJIjAKHURlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEg8KB2RlbGV0ZWQYASABKAgiWwobTGlzdENhcHR1cmVTY2hlZHVsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIaCg1jb3ZlcmFnZV9wYXRoGB4gASgJSACIAQFCEAoOX2NvdmVyYWdlX3BhdGgifAocTGlzdENhcHR1cmVTY2hlZHVsZXNSZXNwb25zZRIvCglzY2hlZHVsZXMYASADKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlU2NoZWR1bGUSKwoIY292ZXJhZ2UYHiABKAsyGS5zYWZlZmlsZS52MS5QYXRoQ292ZXJhZ2UiRQoUQ2hlY2tFeGNsdWRlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCSIpChVDaGVja0V4Y2x1ZGVzUmVzcG9uc2USEAoId2FybmluZ3MYASADKAkiOAoMUGF0aENvdmVyYWdlEigKBXRyZWVzGAEgAygLMhkuc2FmZWZpbGUudjEuVHJlZUNvdmVyYWdlIqoCCgxUcmVlQ292ZXJhZ2USDAoEcGF0aBgBIAEoCRIuCghzY2hlZHVsZRgCIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZRIwCgxjYXB0dXJlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB3Byb2JsZW0YBCABKAkSGwoTcmVzdG9yZV9wb2ludF9jb3VudBgFIAEoBRI9ChlvbGRlc3RfcmVzdG9yZV9wb2ludF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI9ChluZXdlc3RfcmVzdG9yZV9wb2ludF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCrAAQoMQ2FwdHVyZVN0YXRlEh0KGUNBUFRVUkVfU1RBVEVfVU5TUEVDSUZJRUQQABIZChVDQVBUVVJFX1NUQVRFX1JVTk5JTkcQARIbChdDQVBUVVJFX1NUQVRFX1NVQ0NFRURFRBACEiIKHkNBUFRVUkVfU1RBVEVfUEFSVElBTExZX0ZBSUxFRBADEhgKFENBUFRVUkVfU1RBVEVfRkFJTEVEEAQSGwoXQ0FQVFVSRV9TVEFURV9DQU5DRUxMRUQQBSp4CgpFbnRyeVN0YXRlEhsKF0VOVFJZX1NUQVRFX1VOU1BFQ0lGSUVEEAASGwoXRU5UUllfU1RBVEVfVU5QUk9URUNURUQQARIXChNFTlRSWV9TVEFURV9DSEFOR0VEEAISFwoTRU5UUllfU1RBVEVfREVMRVRFRBADKp8BCgpQcm90ZWN0aW9uEhoKFlBST1RFQ1RJT05fVU5TUEVDSUZJRUQQABIXChNQUk9URUNUSU9OX0NPTVBMRVRFEAESFAoQUFJPVEVDVElPTl9GSUxFUxACEhYKElBST1RFQ1RJT05fUEVORElORxADEhkKFVBST1RFQ1RJT05fSU5DT01QTEVURRAEEhMKD1BST1RFQ1RJT05fR09ORRAFMqIHCg5DYXB0dXJlU2VydmljZRJTCgxTdGFydENhcHR1cmUSIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVzcG9uc2USTQoKR2V0Q2FwdHVyZRIeLnNhZmVmaWxlLnYxLkdldENhcHR1cmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0Q2FwdHVyZVJlc3BvbnNlElMKDExpc3RDYXB0dXJlcxIgLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZXNSZXNwb25zZRJVCgxXYXRjaENhcHR1cmUSIC5zYWZlZmlsZS52MS5XYXRjaENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hDYXB0dXJlUmVzcG9uc2UwARJWCg1DYW5jZWxDYXB0dXJlEiEuc2FmZWZpbGUudjEuQ2FuY2VsQ2FwdHVyZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxDYXB0dXJlUmVzcG9uc2USTAoJR2V0U3RhdHVzEh0uc2FmZWZpbGUudjEuR2V0U3RhdHVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkdldFN0YXR1c1Jlc3BvbnNlMAESZQoSU2V0Q2FwdHVyZVNjaGVkdWxlEiYuc2FmZWZpbGUudjEuU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBonLnNhZmVmaWxlLnYxLlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEm4KFURlbGV0ZUNhcHR1cmVTY2hlZHVsZRIpLnNhZmVmaWxlLnYxLkRlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QaKi5zYWZlZmlsZS52MS5EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRJrChRMaXN0Q2FwdHVyZVNjaGVkdWxlcxIoLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVxdWVzdBopLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USVgoNQ2hlY2tFeGNsdWRlcxIhLnNhZmVmaWxlLnYxLkNoZWNrRXhjbHVkZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * What to capture.
@@ -773,6 +773,27 @@ export type StatusSummary = Message<"safefile.v1.StatusSummary"> & {
    * @generated from field: int64 entries_unsteady = 40;
    */
   entriesUnsteady: bigint;
+
+  /**
+   * What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+   *
+   * @generated from field: safefile.v1.Protection protection = 30;
+   */
+  protection: Protection;
+
+  /**
+   * True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
+   *
+   * @generated from field: bool alarm_open = 31;
+   */
+  alarmOpen: boolean;
+
+  /**
+   * True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+   *
+   * @generated from field: bool safe = 32;
+   */
+  safe: boolean;
 };
 
 /**
@@ -1080,6 +1101,13 @@ export type ListCaptureSchedulesRequest = Message<"safefile.v1.ListCaptureSchedu
    * @generated from field: string volume = 1;
    */
   volume: string;
+
+  /**
+   * Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+   *
+   * @generated from field: optional string coverage_path = 30;
+   */
+  coveragePath?: string | undefined;
 };
 
 /**
@@ -1101,6 +1129,13 @@ export type ListCaptureSchedulesResponse = Message<"safefile.v1.ListCaptureSched
    * @generated from field: repeated safefile.v1.CaptureSchedule schedules = 1;
    */
   schedules: CaptureSchedule[];
+
+  /**
+   * Set with `coverage_path`.
+   *
+   * @generated from field: safefile.v1.PathCoverage coverage = 30;
+   */
+  coverage?: PathCoverage | undefined;
 };
 
 /**
@@ -1165,6 +1200,91 @@ export type CheckExcludesResponse = Message<"safefile.v1.CheckExcludesResponse">
  */
 export const CheckExcludesResponseSchema: GenMessage<CheckExcludesResponse> = /*@__PURE__*/
   messageDesc(file_safefile_v1_capture_service, 27);
+
+/**
+ * How captures and restore points cover a path, as far as the caller may know.
+ *
+ * @generated from message safefile.v1.PathCoverage
+ */
+export type PathCoverage = Message<"safefile.v1.PathCoverage"> & {
+  /**
+   * The scheduled trees at, above and below the path, the captured ones at and above it, and the topmost of the
+   * others. Those with a problem come first.
+   *
+   * @generated from field: repeated safefile.v1.TreeCoverage trees = 1;
+   */
+  trees: TreeCoverage[];
+};
+
+/**
+ * Describes the message safefile.v1.PathCoverage.
+ * Use `create(PathCoverageSchema)` to create a new message.
+ */
+export const PathCoverageSchema: GenMessage<PathCoverage> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 28);
+
+/**
+ * One tree that has a schedule, a capture or a snapshot.
+ *
+ * @generated from message safefile.v1.TreeCoverage
+ */
+export type TreeCoverage = Message<"safefile.v1.TreeCoverage"> & {
+  /**
+   * The tree. Empty is the whole volume.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * Its own schedule, if any, without `exclude` and `last_capture`.
+   *
+   * @generated from field: safefile.v1.CaptureSchedule schedule = 2;
+   */
+  schedule?: CaptureSchedule | undefined;
+
+  /**
+   * The end of its last complete capture. Unset when none is recorded.
+   *
+   * @generated from field: google.protobuf.Timestamp capture_time = 3;
+   */
+  captureTime?: Timestamp | undefined;
+
+  /**
+   * What is wrong with its captures, for people. Empty when nothing is.
+   *
+   * @generated from field: string problem = 4;
+   */
+  problem: string;
+
+  /**
+   * How many snapshots of schedules and callers have all of it.
+   *
+   * @generated from field: int32 restore_point_count = 5;
+   */
+  restorePointCount: number;
+
+  /**
+   * When the oldest of them was made.
+   *
+   * @generated from field: google.protobuf.Timestamp oldest_restore_point_time = 6;
+   */
+  oldestRestorePointTime?: Timestamp | undefined;
+
+  /**
+   * When the newest of them was made.
+   *
+   * @generated from field: google.protobuf.Timestamp newest_restore_point_time = 7;
+   */
+  newestRestorePointTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message safefile.v1.TreeCoverage.
+ * Use `create(TreeCoverageSchema)` to create a new message.
+ */
+export const TreeCoverageSchema: GenMessage<TreeCoverage> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 29);
 
 /**
  * How far a capture has come.
@@ -1261,6 +1381,61 @@ export enum EntryState {
  */
 export const EntryStateSchema: GenEnum<EntryState> = /*@__PURE__*/
   enumDesc(file_safefile_v1_capture_service, 1);
+
+/**
+ * How much of a live tree its history has.
+ *
+ * @generated from enum safefile.v1.Protection
+ */
+export enum Protection {
+  /**
+   * The replica does not tell.
+   *
+   * @generated from enum value: PROTECTION_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * No entry differs from its history.
+   *
+   * @generated from enum value: PROTECTION_COMPLETE = 1;
+   */
+  COMPLETE = 1,
+
+  /**
+   * No file differs. Some directories have no revision of their mode and owner.
+   *
+   * @generated from enum value: PROTECTION_FILES = 2;
+   */
+  FILES = 2,
+
+  /**
+   * A schedule will capture all that differs, and less than a fifth of the entries are changed or deleted.
+   *
+   * @generated from enum value: PROTECTION_PENDING = 3;
+   */
+  PENDING = 3,
+
+  /**
+   * More differs, no schedule covers it, or no capture can store it.
+   *
+   * @generated from enum value: PROTECTION_INCOMPLETE = 4;
+   */
+  INCOMPLETE = 4,
+
+  /**
+   * Nothing is at the path.
+   *
+   * @generated from enum value: PROTECTION_GONE = 5;
+   */
+  GONE = 5,
+}
+
+/**
+ * Describes the enum safefile.v1.Protection.
+ */
+export const ProtectionSchema: GenEnum<Protection> = /*@__PURE__*/
+  enumDesc(file_safefile_v1_capture_service, 2);
 
 /**
  * A capture gives every file, link and directory of a tree a revision where the live state is not the newest one, and

@@ -1,0 +1,46 @@
+import { Protection, type TreeCoverage } from "#gen/capture_service_pb.js";
+import type { StatusEntry } from "../../capture/fold.js";
+import type { StatusCounts } from "../../capture/status.js";
+import { isWithin } from "../../model/path.js";
+import type { Snapshot } from "../../model/snapshot.js";
+
+/** So large a share of changed and deleted entries is no ordinary work. It is the default of an alarm, too. */
+const LOST_SHARE = 1 / 5;
+
+/** Decides whether a tree is safe, from all entries that differ from their history. */
+export class Verdict {
+  private hasFiles = false;
+  private hasUnscheduled = false;
+
+  constructor(
+    private readonly tree: string,
+    /** Undefined if it could not be read. */
+    private readonly coverage: readonly TreeCoverage[] | undefined,
+  ) {}
+
+  add({ path, type, state }: StatusEntry): void {
+    // Each directory that a write has made as a parent lacks a revision of its own.
+    if (type === "directory" && state === "new") return;
+    this.hasFiles = true;
+    this.hasUnscheduled ||= !this.coverage?.some((each) => each.schedule && isWithin(path, each.path));
+  }
+
+  /** The fields of the summary. */
+  of(counts: StatusCounts, isGone: boolean, snapshots: readonly Snapshot[]) {
+    const { tree, coverage } = this;
+    const protection = isGone ? Protection.GONE : this.protectionOf(counts);
+    const alarmOpen = snapshots.some(
+      ({ path, role }) => role?.is === "good state" && (isWithin(path, tree) || isWithin(tree, path)),
+    );
+    const isStored = protection === Protection.COMPLETE || protection === Protection.FILES;
+    const isCovered = coverage?.every(({ problem }) => problem === "") ?? false;
+    return { protection, alarmOpen, safe: isStored && isCovered && !alarmOpen };
+  }
+
+  private protectionOf({ examined, new: added, changed, deleted, failed }: StatusCounts): Protection {
+    if (failed > 0 || this.hasUnscheduled) return Protection.INCOMPLETE;
+    if (added + changed + deleted === 0) return Protection.COMPLETE;
+    if (!this.hasFiles) return Protection.FILES;
+    return changed + deleted < LOST_SHARE * (examined + deleted) ? Protection.PENDING : Protection.INCOMPLETE;
+  }
+}

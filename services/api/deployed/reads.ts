@@ -1,0 +1,98 @@
+/** Reads of a deployed path. Their answers name each file by the path that the caller has used. */
+import type { Point } from "#gen/common_pb.js";
+import { SafeOperationError } from "../../errors/index.js";
+import { isWithin } from "../../model/path.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Several } from "../grpc/answer-stream.js";
+import type { CallContext } from "../grpc/call.js";
+import { redirected, resolve } from "./resolution.js";
+
+interface Read {
+  readonly path: string;
+  readonly point?: Point | undefined;
+  readonly revision?: bigint;
+}
+type Reader<Request, Answer> = (request: Request, context: CallContext) => Answer | Promise<Answer>;
+
+/** How a read fails at a link. ARGUMENT_INVALID is for a page token or a snapshot of the release. */
+const LIVE_REASONS = ["PATH_INVALID", "ARGUMENT_INVALID"];
+const PAST_REASONS = [...LIVE_REASONS, "PATH_NOT_FOUND", "BACKUP_VERSION"];
+
+/**
+ * Replaces the tree `from` by `to` in all paths of an answer. A download gets no revision: clients would resume it by
+ * that number at the named path, whose history is another one. Without a number they compare the etag.
+ */
+export function renamed<Answer>(answer: Answer, from: string, to: string, isDownload = false): Answer {
+  if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return answer;
+  if (Array.isArray(answer)) return answer.map((each) => renamed(each, from, to, isDownload)) as Answer;
+  const fields = Object.entries(answer).map(([name, value]) => {
+    if (name === "labels") return [name, value];
+    if (isDownload && name === "revision" && typeof value === "bigint") return [name, 0n];
+    const isPath = (name === "path" || name === "directory") && typeof value === "string" && isWithin(value, from);
+    return [name, isPath ? to + value.slice(from.length) : renamed(value, from, to, isDownload)];
+  });
+  return Object.fromEntries(fields);
+}
+
+/** The request for the release, after `sent` has failed. Throws `error` unless its path is deployed. */
+async function afterFailure<Request extends Read>(
+  on: ApiDependencies,
+  sent: Request,
+  context: CallContext,
+  error: unknown,
+) {
+  const reasons = sent.point ? PAST_REASONS : LIVE_REASONS;
+  // Each release numbers its revisions anew, so a number could name the content of another release.
+  if (!(error instanceof SafeOperationError && reasons.includes(error.reason)) || sent.revision) throw error;
+  const found = await resolve(on, sent.path, sent.point, context).catch(() => undefined);
+  if (!found?.path) throw error;
+  return redirected(sent, { path: found.path }, context);
+}
+
+/** It searches for a link only after a failure, so that all other reads cost no more. */
+export const unaryRead =
+  <Request extends Read, Answer>(
+    on: ApiDependencies,
+    read: (request: Request, context: CallContext) => Promise<Answer>,
+  ) =>
+  (sent: Request, context: CallContext): Promise<Answer> =>
+    read(sent, context).catch(async (error: unknown) => {
+      const request = await afterFailure(on, sent, context, error);
+      return renamed(await read(request, context), request.path, sent.path);
+    });
+
+/** The same for a download, which may fail before or at its first message. */
+export function streamedRead<Request extends Read, Answer>(
+  on: ApiDependencies,
+  read: Reader<Request, Several<Answer>>,
+) {
+  async function* fromRelease(sent: Request, context: CallContext, error: unknown): AsyncGenerator<Answer> {
+    const request = await afterFailure(on, sent, context, error);
+    for await (const message of await read(request, context))
+      yield renamed<Answer>(message, request.path, sent.path, true);
+  }
+  async function* orFromRelease(
+    messages: Several<Answer>,
+    sent: Request,
+    context: CallContext,
+  ): AsyncGenerator<Answer> {
+    let hasBegun = false;
+    try {
+      for await (const message of messages) {
+        hasBegun = true;
+        yield message;
+      }
+    } catch (error) {
+      if (hasBegun) throw error;
+      yield* fromRelease(sent, context, error);
+    }
+  }
+  return async (sent: Request, context: CallContext): Promise<Several<Answer>> => {
+    try {
+      const messages = await read(sent, context);
+      return Array.isArray(messages) ? messages : orFromRelease(messages, sent, context);
+    } catch (error) {
+      return fromRelease(sent, context, error);
+    }
+  };
+}

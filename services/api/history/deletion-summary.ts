@@ -1,0 +1,49 @@
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import { FileType, RevisionKind } from "#gen/common_pb.js";
+import type { DeletedEntry } from "#gen/history_service_pb.js";
+import type { CapturedTree } from "../../model/captured-state.js";
+import { isWithin } from "../../model/path.js";
+import { type Deletion, deletedBefore } from "../../past/last-deletion.js";
+
+/** Finds the point before the deletion of `path`. `entries` are all that is gone at and below it. */
+export async function summaryOf(
+  path: string,
+  entries: AsyncIterable<{ readonly entry: DeletedEntry | undefined }>,
+  captured: readonly CapturedTree[],
+) {
+  const deletions = new Map<string, Deletion>();
+  let file: DeletedEntry | undefined;
+  let isUncaptured = false;
+  for await (const { entry } of entries) {
+    if (!entry) continue;
+    const { deletion, type } = entry;
+    if (entry.path === path && type !== FileType.DIRECTORY) {
+      file = entry;
+      continue;
+    }
+    isUncaptured ||= !deletion && type !== FileType.DIRECTORY;
+    if (!deletion?.createTime) continue;
+    const key = deletion.labels["tree-job"] ?? deletion.operationId;
+    const ms = timestampMs(deletion.createTime);
+    const { firstMs = ms, lastMs = ms, files = 0 } = deletions.get(key) ?? {};
+    const counted = files + (type === FileType.DIRECTORY ? 0 : 1);
+    const isOutside = deletion.outside || deletion.kind === RevisionKind.EXTERNAL_DELETE;
+    deletions.set(key, { firstMs: Math.min(firstMs, ms), lastMs: Math.max(lastMs, ms), files: counted, isOutside });
+  }
+  const newestFirst = [...deletions.values()].sort((left, right) => right.lastMs - left.lastMs);
+  // The name may have been a file and a directory in turn.
+  const fileMs = file?.deletion?.createTime ? timestampMs(file.deletion.createTime) : Number.POSITIVE_INFINITY;
+  if (file && !isUncaptured && fileMs >= (newestFirst[0]?.lastMs ?? 0)) return { file };
+  // History still has a directory whose deletion no capture has seen.
+  const pointMs = isUncaptured || !newestFirst[0] ? Date.now() : newestFirst[0].firstMs - 1;
+  const captures = captured
+    .filter((tree) => isWithin(path, tree.path) || isWithin(tree.path, path))
+    .flatMap((tree) => tree.states.flatMap((state) => (state.counts ? { ...state, path: tree.path } : [])))
+    .sort((left, right) => left.timeMs - right.timeMs);
+  const { files, pointsMs } = deletedBefore(path, pointMs, newestFirst, captures);
+  return {
+    restoreTime: timestampFromMs(pointMs),
+    filesDeletedEarlier: BigInt(files),
+    earlierTimes: pointsMs.map(timestampFromMs),
+  };
+}

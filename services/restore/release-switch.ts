@@ -1,0 +1,50 @@
+/** The last steps in the restore of a deployed path. They lie outside the job's tree, and so outside its lease. */
+import { hash } from "node:crypto";
+import type { Intent } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
+import { releaseNote, releaseTarget } from "../model/release.js";
+import { bytesOfSpelling } from "../model/spelling.js";
+import type { RestoreDependencies } from "./dependencies.js";
+import type { RestoreRequest } from "./request.js";
+import { blank, left, type Step, stateOf } from "./step.js";
+
+const INCOMPLETE = "The release has not come back whole, so the link was not switched to it.";
+
+/** The steps that serve the release which `steps` restore. */
+export async function switchSteps(
+  { files }: RestoreDependencies,
+  request: RestoreRequest,
+  steps: readonly Step[],
+): Promise<Step[]> {
+  if (!request.switchTo) return [];
+  const { link, release } = request.switchTo;
+  const note = `${request.path}.json` as FilePath;
+  const [liveLink, liveNote] = await files.peekAll([link, note]);
+  const stepOf = (path: FilePath, type: Step["type"], seen: string, switchText: string, round: number): Step => {
+    return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
+  };
+  const switching = stepOf(link, "symlink", liveLink?.link ? stateOf(liveLink) : "", releaseTarget(link, release), 2);
+  if (steps.length === 0 || steps.some(({ action }) => action === "FAILED" || action === "LEFT"))
+    return [left(switching, INCOMPLETE)];
+  const noted = { ...switching, note: `It switches to release ${release}.` };
+  return liveNote ? [noted] : [stepOf(note, "file", "", releaseNote(), 1), noted];
+}
+
+/** The result of a step of the switch after an earlier step has not worked. Undefined for a step that may run. */
+export const withheldSwitch = (step: Step, done: { filesFailed: number; filesLeft: number }): Step | undefined =>
+  step.change?.switchText && done.filesFailed + done.filesLeft > 0 ? left(step, INCOMPLETE) : undefined;
+
+export function switchIntent({ path, type, seen }: Step, text: string): Intent {
+  const source =
+    type === "symlink"
+      ? { from: "link" as const, target: bytesOfSpelling(text), sparesFile: true }
+      : { from: "bytes" as const, bytes: Buffer.from(text), sha256: hash("sha256", text, "buffer") };
+  const precondition = { etag: seen || undefined, ifRevision: undefined };
+  return { path, kind: "WRITE", source, mode: undefined, precondition, createOnly: !seen };
+}
+
+/** The undo of such a restore switches back first, so that no reader sees the release while it is deleted. */
+export const withSwitchFirst = (steps: readonly Step[], link: FilePath): Step[] => [
+  ...steps.filter(({ path }) => path === link).map((step) => ({ ...step, round: -1 })),
+  ...steps.filter(({ path }) => path !== link),
+];
