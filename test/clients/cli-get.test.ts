@@ -128,6 +128,7 @@ async function fromFake(t: TestContext, path: string) {
     yield [{ path, type: "file" as const, ...attributes, read: () => [Buffer.from("wrong")] }];
   };
   const archive = await buffer(writeTar(entries()));
+  fake.plant("StatFile", (_call, reply) => reply(null, { resolution: {} }));
   fake.plant("StatFile", (_call, reply) => reply(null, { file: { path: "t", type: FileType.DIRECTORY } }));
   fake.plant("ExportTree", (call) => send(call, { file: { sizeBytes: BigInt(archive.length) } }, archive, 0, 0));
   const run = await runHere(["get", "-r", "t", `${local}/copy`], { SAFEFILE_ADDRESS: fake.address });

@@ -18,6 +18,8 @@ interface Flags extends PointFlags {
   readonly recursive?: boolean;
 }
 
+class OldReplicaError extends CliError {}
+
 export const hasMetLink = (error: unknown): boolean =>
   isReason(error, "PATH_INVALID") && error.metadata.what === "symlink";
 
@@ -39,7 +41,7 @@ export async function resolutionOf(
   const release = releaseOf(path, answer?.file?.linkTarget);
   if (release) {
     const advice = `Nothing was done; upgrade it, or name ${path}.releases/${release}.`;
-    throw new CliError(`${path} is deployed, and this replica is too old to resolve it. ${advice}`);
+    throw new OldReplicaError(`${path} is deployed, and this replica is too old to resolve it. ${advice}`);
   }
   return answer?.resolution?.linkPath ? answer.resolution : undefined;
 }
@@ -58,9 +60,15 @@ export async function withRelease(context: CommandContext, args: readonly unknow
   const at = command.registeredArguments.findIndex((each) => ["path", "source"].includes(each.name()));
   const typed = args[at];
   const isAtPoint = [...READS, "restore"].includes(name) && asOfFrom(flags) !== undefined;
-  if (typeof typed !== "string" || !(isAtPoint || OF_RELEASE.includes(name) || OF_LINK.includes(name))) return args;
+  // A revision or a deleted file belongs to the current release. For the deployed path itself, the link is meant.
+  const isOfHistory = name === "restore" && !isAtPoint;
+  const takesLink = isOfHistory || OF_LINK.includes(name);
+  if (typeof typed !== "string" || !(isAtPoint || takesLink || OF_RELEASE.includes(name))) return args;
   const path = volumePath(typed);
-  const found = await resolutionOf(context, path, flags);
+  const found = await resolutionOf(context, path, flags).catch((error: unknown) => {
+    if (!(error instanceof OldReplicaError && takesLink)) throw error;
+    output.doubt(path, `this reaches only the link; the deployed files lie in ${path}.releases`);
+  });
   if (!found) return args;
   const { linkPath, currentRelease, releasePath, linkWarning } = found;
   if (OF_LINK.includes(name) || !releasePath) {
@@ -68,7 +76,7 @@ export async function withRelease(context: CommandContext, args: readonly unknow
     if (isMissed) output.doubt(linkPath, linkWarning);
     return args;
   }
-  if (flags.every !== undefined || (name === "stat" && linkPath === path)) return args;
+  if (flags.every !== undefined || ((name === "stat" || isOfHistory) && linkPath === path)) return args;
   output.note(`safefile: ${path} is deployed, and lies at ${releasePath}`);
-  return name === "restore" ? args : args.with(at, releasePath);
+  return name === "restore" && isAtPoint ? args : args.with(at, releasePath);
 }
