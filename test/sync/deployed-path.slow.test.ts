@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
-import { RecoveryService } from "@safefile/client";
+import { deploy as deployTree, RecoveryService, releases, switchRelease, sync } from "@safefile/client";
 import { runHere } from "../clients/in-process.js";
 import { clientOf } from "../monitoring/audit/events.js";
 import { now, run, watch } from "../restore/jobs.js";
@@ -155,6 +155,9 @@ test("commands read the release of a deployed path, now and in the past, or say 
   assert.match(await ends(2, "capture www --every 1h"), /give the schedule to www\.releases/);
   for (const line of ["retention www", "cp -r www copy"]) assert.match(await ends(0, line), /lie in www\.releases/);
   assert.match(await ends(2, "rm www/in/index"), /name www\.releases\/1\/in\/index/);
+  await ops.remove("www.releases/1/in/index");
+  for (const more of ["", " --revision 1"]) await ends(0, `restore www/in/index${more}`);
+  assert.equal(served("www/in/index"), "one");
   await ops.link("plain", "missing");
   assert.match(await ends(0, "du plain"), /only the link, and not missing/);
 
@@ -222,4 +225,25 @@ test("the job switches only to a whole release, answers a repeat, and one undo t
   assert.equal((await start("whole")).restoreId, restoreId);
   await ends(0, `undo --restore ${restoreId}`);
   assert.deepEqual([served("whole/a"), existsSync(`${volume}/whole.releases/1`)], ["3", false]);
+});
+
+test("a program syncs, deploys and switches back through the library", async () => {
+  await sync(ops, local({ old: "", "uploads/in/picture": "kept" }), "synced");
+  const options = { delete: true, isExcluded: (path: string) => path === "uploads" };
+  const { changes } = await sync(ops, local({ index: "1" }), "synced", options);
+  assert.deepEqual(changes.map(({ action, path }) => `${action} ${path}`).sort(), [
+    "add synced/index",
+    "delete synced/old",
+  ]);
+  assert.equal(served("synced/uploads/in/picture"), "kept");
+  await assert.rejects(sync(ops, local({ "uploads/a": "" }), "synced", options), { problem: "source-empty" });
+  await assert.rejects(deployTree(ops, local({ index: "" }), "synced"), { problem: "target-is-directory" });
+  await assert.rejects(deployTree(ops, local({ index: "" }), "lib", { keep: 1 }), RangeError);
+  for (const index of ["1", "2"]) await deployTree(ops, local({ index }), "lib", { labels: { index } });
+  assert.deepEqual(await switchRelease(ops, "lib"), { release: 1, previous: 2 });
+  assert.deepEqual(
+    (await releases(ops, "lib")).map(({ current, labels }) => `${labels.index} ${current}`),
+    ["2 false", "1 true"],
+  );
+  assert.equal(served("lib/index"), "1");
 });

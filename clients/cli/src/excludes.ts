@@ -1,3 +1,4 @@
+import { type IsExcluded, NONE_EXCLUDED } from "@safefile/client/internal/sync/excluded";
 import { comparable } from "#services/model/spelling.js";
 import { CliError, EXIT } from "./failure.js";
 import { ignore } from "./late-packages.js";
@@ -10,11 +11,6 @@ export interface ExcludeFlags {
   readonly exclude?: readonly string[];
   readonly excludeFrom?: readonly string[];
 }
-
-/** Tells whether a path below the root of a tree is excluded, by itself or with a directory above it. */
-export type IsExcluded = (relative: string, isDirectory: boolean) => boolean;
-
-export const NONE_EXCLUDED: IsExcluded = () => false;
 
 /** A line of an exclude file, or an option. `origin` says where it stands. */
 interface Line {

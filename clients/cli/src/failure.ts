@@ -1,5 +1,13 @@
-import { AddressError, CredentialError, type OutcomeName, ProfileError, SafefileError } from "@safefile/client";
-import { localReason } from "./local-reason.js";
+import {
+  AddressError,
+  CredentialError,
+  type OutcomeName,
+  ProfileError,
+  SafefileError,
+  SyncError,
+  type SyncProblem,
+} from "@safefile/client";
+import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { shellWord, shownName } from "./names.js";
 
 export const EXIT = {
@@ -74,7 +82,25 @@ const NOT_PLAIN = /Last error: Failed to connect/;
 const TLS_PROBLEM =
   /^No connection established\. Last error: (?:\w*Error(?: \[\w+\])?: )?(.*(?:certificate|cert's|SSL|TLS).*)$/m;
 
+/** The exit code where it is not `conflict`, and the advice where the library's names an option. */
+const SYNC_FAILURES: Readonly<Partial<Record<SyncProblem, readonly [exitCode: number, advice?: string]>>> = {
+  "source-not-directory": [EXIT.usage, "write a file with `safefile put`"],
+  "source-empty": [EXIT.usage, "add --allow-empty if you mean that"],
+  "source-changed": [EXIT.failed, "--exclude it, stop the program that writes it, or send a snapshot of the tree"],
+  "source-unsendable": [EXIT.failed, "fix them, or --exclude them"],
+  "too-many-changes": [EXIT.usage, "add --in-batches, each of which is atomic by itself"],
+  "target-changed": [EXIT.conflict, "run the command again"],
+  "target-not-empty": [EXIT.conflict, "add --delete"],
+  "target-not-nfc": [EXIT.conflict, "`safefile adopt` gives it the name in NFC"],
+  "target-is-directory": [EXIT.conflict, "add --replace-directory, or deploy to a new path"],
+  "note-damaged": [EXIT.failed],
+};
+
 export function failureOf(error: unknown, address: string): Failure {
+  if (error instanceof SyncError) {
+    const [exitCode, advice] = SYNC_FAILURES[error.problem] ?? [EXIT.conflict];
+    return { message: advice ? `${error.finding} Nothing was changed; ${advice}.` : error.message, exitCode };
+  }
   if (error instanceof SafefileError) return ofService(error, address);
   if (error instanceof CliError) {
     const { message, exitCode, details } = error;

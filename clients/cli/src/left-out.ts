@@ -1,30 +1,10 @@
-import { FileType, isReason, type LeftOutEntry } from "@safefile/client";
+import { isReason, type LeftOutEntry } from "@safefile/client";
+import { type LeftOut, typeOf } from "@safefile/client/internal/sync/left-out";
 import { spelled } from "#services/model/spelling.js";
 import type { CommandContext } from "./command-context.js";
 import { shownName, textOfName } from "./names.js";
-import { nameOf } from "./shown.js";
 
-/** An entry that a listing or a transfer leaves out, with the reason. */
-export interface LeftOut {
-  /** The path for people. A name with bytes that are not text, or with invisible characters, is escaped. */
-  readonly path: string;
-  /** "file", "directory" or "symlink"; "other" for sockets, pipes and devices. */
-  readonly type: string;
-  readonly reason: string;
-}
-
-/** Converts an entry that the service reported. The resulting path is relative to `from`. */
-export function leftOutOf({ directory, name, type, reason }: LeftOutEntry, from = ""): LeftOut {
-  const above = from === "" || directory.length < from.length ? directory : directory.slice(from.length + 1);
-  const path = above === "" ? name : Buffer.concat([Buffer.from(`${above}/`), name]);
-  return { path: shownName(path), type: typeOf(type), reason };
-}
-
-/** The path of an entry below the tree `from`, as patterns see it. */
-export function relativeOfLeftOut({ directory, name }: LeftOutEntry, from: string): string {
-  const above = from === "" ? directory : directory.slice(from.length + 1);
-  return `${above}${above && "/"}${spelled(name)}`;
-}
+export { type LeftOut, leftOutOf, relativeOfLeftOut } from "@safefile/client/internal/sync/left-out";
 
 /** The entry for programs. `name` is a string, or base64 where the bytes are no text. */
 export function leftOutDocument(entry: LeftOutEntry) {
@@ -37,10 +17,6 @@ export function leftOutDocument(entry: LeftOutEntry) {
     reason: entry.reason,
     ...(entry.unreadable && { unreadable: true }),
   };
-}
-
-function typeOf(type: FileType): string {
-  return type === FileType.UNSPECIFIED ? "other" : nameOf(FileType, type);
 }
 
 /** The entry as one line for people. */

@@ -1,56 +1,10 @@
-import { bytesOfRawText } from "#services/model/spelling.js";
+import { shownName } from "@safefile/client/internal/paths/shown-name";
 
-/**
- * What a terminal would act on or a person could not see: controls, invisible characters, line ends, lone surrogates.
- */
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/u;
-/** The part of those that a terminal acts on, or that reorders what it shows. Joiners belong to ordinary words. */
+export * from "@safefile/client/internal/paths/shown-name";
+
+/** The characters that a terminal acts on, or that reorder what it shows. Joiners belong to ordinary words. */
 const ACTIVE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\ufeff]/u;
 const EACH_ACTIVE = new RegExp(ACTIVE, "gu");
-/** A combining mark on its own, as macOS writes it. It is made visible where the whole name is not in NFC. */
-const MARK = /\p{Mn}/u;
-/** zsh expands a word that begins with "=". */
-const PLAIN_WORD = /^(?!=)[\p{L}\p{N}\p{M}_./:=@%+,-]+$/u;
-
-/** A local path for node:fs. As a string it is a raw text, which may stand for bytes that are not UTF-8. */
-export const onDisk = (local: string): string | Buffer => (local.isWellFormed() ? local : bytesOfRawText(local));
-
-/** The text of a name. Undefined when its bytes are not UTF-8. */
-export function textOfName(name: Uint8Array): string | undefined {
-  const text = Buffer.from(name).toString();
-  return Buffer.from(text).equals(name) ? text : undefined;
-}
-
-/**
- * Shows a name of any bytes to people: as it is, or as `$'caf\xe9'`, which has no effect on a terminal and which bash,
- * zsh and ksh read as exactly that name.
- */
-export function shownName(name: Uint8Array | string): string {
-  const bytes = typeof name === "string" ? bytesOfRawText(name) : Buffer.from(name);
-  const text = textOfName(bytes);
-  if (text === undefined) return `$'${[...bytes].map(byteShown).join("")}'`;
-  const isOther = text.normalize("NFC") !== text;
-  const isHidden = (character: string) => UNSEEN.test(character) || (isOther && MARK.test(character));
-  const characters = [...text];
-  return characters.some(isHidden) ? escaped(characters, isHidden) : text;
-}
-
-function escaped(characters: readonly string[], isHidden: (character: string) => boolean): string {
-  const shown = characters.map((character) => {
-    if (isHidden(character)) return [...bytesOfRawText(character)].map(hexOf).join("");
-    return character === "'" || character === "\\" ? `\\${character}` : character;
-  });
-  return `$'${shown.join("")}'`;
-}
-
-/** Quotes a word for a command line that people copy. */
-export function shellWord(text: string): string {
-  // A backquote would end the command that the word stands in, for a reader and for a shell.
-  if (text.includes("`")) return escaped([...text], (character) => character === "`" || UNSEEN.test(character));
-  const shown = shownName(text);
-  if (shown !== text || PLAIN_WORD.test(text)) return shown;
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
 
 /** Makes one harmless line of any text: each word that a terminal would act on is shown as `shownName` shows it. */
 export function shownLine(text: string): string {
@@ -73,10 +27,3 @@ export function shownContent(text: string): string {
 }
 
 const codeOf = (character: string): string => character.charCodeAt(0).toString(16).padStart(4, "0");
-
-function byteShown(byte: number): string {
-  if (byte === 0x27 || byte === 0x5c) return `\\${String.fromCharCode(byte)}`;
-  return byte < 0x20 || byte > 0x7e ? hexOf(byte) : String.fromCharCode(byte);
-}
-
-const hexOf = (byte: number): string => `\\x${byte.toString(16).padStart(2, "0")}`;

@@ -1,12 +1,12 @@
 /** `put -r` by large transactions. */
 import { type FileInfo, FileType, SafefileError, type TreeStep } from "@safefile/client";
+import type { DigestedFile } from "@safefile/client/internal/sync/digests";
+import { localReason } from "@safefile/client/internal/sync/local-reason";
+import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
+import { isSameTime, stepOf } from "@safefile/client/internal/sync/plan";
+import { TargetTree } from "@safefile/client/internal/sync/target-tree";
 import type { CommandContext } from "./command-context.js";
-import { localReason } from "./local-reason.js";
-import type { LocalFile, LocalLink } from "./local-tree.js";
 import type { PutOptions } from "./put-file.js";
-import type { DigestedFile } from "./sync/digests.js";
-import { isSameTime, stepOf } from "./sync/plan.js";
-import { TargetTree } from "./sync/target-tree.js";
 
 /** Single calls may still get the other files through. */
 const REFUSALS =

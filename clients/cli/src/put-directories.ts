@@ -1,7 +1,7 @@
 import { FileType, SafefileError, type TreeStep } from "@safefile/client";
+import type { LocalDirectory, LocalFile } from "@safefile/client/internal/sync/local-tree";
+import { eachParallel } from "@safefile/client/internal/sync/pool";
 import type { CommandContext } from "./command-context.js";
-import type { LocalDirectory, LocalFile } from "./local-tree.js";
-import { eachParallel } from "./pool.js";
 import type { PutOptions } from "./put-file.js";
 import { modeText } from "./shown.js";
 

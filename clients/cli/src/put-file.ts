@@ -3,14 +3,15 @@ import { readFile } from "node:fs/promises";
 import { hostname, userInfo } from "node:os";
 import { resolve } from "node:path";
 import { type FileInfo, FileType, isReason, type MutationResult } from "@safefile/client";
+import { timeOf } from "@safefile/client/internal/modified-time";
+import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
+import { verifying } from "@safefile/client/internal/sync/target-tree";
 import { changeOptions } from "./change.js";
 import type { CommandContext } from "./command-context.js";
 import type { ExcludeFlags } from "./excludes.js";
-import type { LocalFile } from "./local-tree.js";
 import { onDisk } from "./names.js";
 import { hex, msOf, sizeText } from "./shown.js";
 import { SourceFile } from "./source-file.js";
-import { verifying } from "./sync/target-tree.js";
 
 export interface PutOptions extends ExcludeFlags {
   readonly recursive?: boolean;
@@ -127,12 +128,6 @@ function isAlike(there: FileInfo, file: SentFile, options: PutOptions): boolean 
   const isAtRevision = ifRevision === undefined || (ifRevision > 0 && BigInt(ifRevision) === there.revision);
   const isOfSize = there.type === FileType.FILE && there.sizeBytes === BigInt(file.sizeBytes);
   return isOfSize && there.mode === mode && isOfTime && isAtRevision && etag === there.etag;
-}
-
-/** The time to the nanosecond, which a Date cannot hold. */
-export function timeOf(timeNs: bigint): { readonly seconds: bigint; readonly nanos: number } {
-  const nanos = ((timeNs % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
-  return { seconds: (timeNs - nanos) / 1_000_000_000n, nanos: Number(nanos) };
 }
 
 async function digestOf(source: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Buffer> {

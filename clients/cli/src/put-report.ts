@@ -1,8 +1,8 @@
 import type { MutationResult } from "@safefile/client";
+import type { LocalFile, LocalLink, LocalTree } from "@safefile/client/internal/sync/local-tree";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "./left-out.js";
-import type { LocalFile, LocalLink, LocalTree } from "./local-tree.js";
 import { shellWord } from "./names.js";
 import { ownersDocument, sizeText } from "./shown.js";
 

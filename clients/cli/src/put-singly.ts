@@ -1,14 +1,15 @@
 /** `put -r` by one operation for each file: for a replica without large transactions, and when one was refused. */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { timeOf } from "@safefile/client/internal/modified-time";
+import { localReason } from "@safefile/client/internal/sync/local-reason";
+import type { LocalFile, LocalLink } from "@safefile/client/internal/sync/local-tree";
+import { eachParallel } from "@safefile/client/internal/sync/pool";
 import { changeOptions } from "./change.js";
 import type { CommandContext } from "./command-context.js";
-import { localReason } from "./local-reason.js";
-import type { LocalFile, LocalLink } from "./local-tree.js";
 import { onDisk, shownName } from "./names.js";
-import { eachParallel } from "./pool.js";
 import { Progress } from "./progress.js";
-import { changeOf, type PutOptions, type Sent, send, timeOf, WRITE_BYTES_MAX } from "./put-file.js";
+import { changeOf, type PutOptions, type Sent, send, WRITE_BYTES_MAX } from "./put-file.js";
 import type { PutReport } from "./put-report.js";
 import { putStream } from "./put-stream.js";
 

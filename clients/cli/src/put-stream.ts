@@ -1,7 +1,7 @@
 import { status as Code } from "@grpc/grpc-js";
 import { type FileWrite, type MutationResult, SafefileError } from "@safefile/client";
+import type { LocalFile } from "@safefile/client/internal/sync/local-tree";
 import type { CommandContext } from "./command-context.js";
-import type { LocalFile } from "./local-tree.js";
 
 /** The service has refused one file, and would do so again. Other errors may be about the stream. */
 const REFUSALS: ReadonlySet<Code> = new Set([

@@ -1,19 +1,20 @@
 import { randomUUID } from "node:crypto";
-import { isReason } from "@safefile/client";
+import { isReason, SyncError } from "@safefile/client";
+import { composedIn } from "@safefile/client/internal/sync/composed-names";
+import { LocalChangeError } from "@safefile/client/internal/sync/local-change";
+import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
+import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
+import { batchesOf, digestOfSteps } from "@safefile/client/internal/sync/transfer";
 import type { CommandContext } from "./command-context.js";
-import { composedIn } from "./composed-names.js";
 import { excludesOf } from "./excludes.js";
 import { CliError, failureOf } from "./failure.js";
-import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "./local-tree.js";
 import { shownName } from "./names.js";
 import { isRefusal, type Piece, pieceOf, sameIn, writtenIn } from "./put-batches.js";
 import { PutDirectories } from "./put-directories.js";
 import type { PutOptions } from "./put-file.js";
 import { againWith, PutReport } from "./put-report.js";
 import { putSingly } from "./put-singly.js";
-import { LocalChangeError } from "./sync/local-change.js";
-import { readFiles, wentAway } from "./sync/source-tree.js";
-import { batchesOf, digestOfSteps, isUnimplemented, transfer } from "./sync/transfer.js";
+import { isUnimplemented, observed, transfer } from "./sync/transfer.js";
 
 /** Ends the request id of a run that went file by file from some batch on. Its repetition has to do the same. */
 const SINGLY = /\.singly-(\d+)$/;
@@ -67,7 +68,7 @@ class TreePut {
       if (this.#singlyFrom === Number.POSITIVE_INFINITY || options.dryRun) return await report.end(requestId, false);
     } catch (error) {
       const isLocal = error instanceof LocalChangeError;
-      if ((error instanceof CliError && !isLocal) || options.dryRun) throw error;
+      if (error instanceof CliError || (error instanceof SyncError && !isLocal) || options.dryRun) throw error;
       if (!isLocal && !isRefusal(error)) {
         const failure = failureOf(error, context.address);
         const isUnreached = failure.code === "UNAVAILABLE" && !failure.reason && failure.outcome !== "UNKNOWN";
@@ -137,7 +138,7 @@ class TreePut {
     await directories.make(tree.directories, (_, error) => Promise.reject(error));
     await this.#leaveOutExposed(directories);
     const files = tree.files.filter(({ relative }) => this.#open.has(relative));
-    const { digested, unread, vanished, changing } = await readFiles(context, local, files);
+    const { digested, unread, vanished, changing } = await readFiles(observed(context), local, files);
     const isSame = options.ifChanged ? await sameIn(context, this.target, digested, options) : undefined;
     const unsteady = changing.map((file) => ({ ...wentAway(file), reason: "it keeps changing; stop its writer" }));
     for (const entry of [...unread, ...vanished.map(wentAway), ...unsteady]) await report.leaveOut(entry);

@@ -1,9 +1,9 @@
 import { fstatSync, writeSync } from "node:fs";
 import { Writable } from "node:stream";
 import { isatty } from "node:tty";
+import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { CliError } from "./failure.js";
 import { unlessInterrupted } from "./interruption.js";
-import { localReason } from "./local-reason.js";
 
 /** Ends a command whose only work is to print, once its reader has all that it wants, as in `safefile ls | head`. */
 export class ReaderGone extends Error {}

@@ -88,6 +88,12 @@ export {
   SafefileError,
 } from "./safefile-error.js";
 export { type SnapshotMade, type SnapshotOptions, Snapshots } from "./snapshots.js";
+export type { LocalTreeOptions, SyncCallOptions, SyncNotice, SyncObserver, SyncProgress } from "./sync/context.js";
+export { type Deployed, type DeployOptions, deploy, RELEASES_KEPT } from "./sync/deploy.js";
+export type { SyncChange, SyncSummary } from "./sync/summary.js";
+export { type Release, releases, type SwitchOptions, switchRelease } from "./sync/switch.js";
+export { IncompleteSyncError, type SyncOptions, sync } from "./sync/sync.js";
+export { SyncError, type SyncProblem } from "./sync/sync-error.js";
 export type { TokenSource } from "./token.js";
 export {
   type Transacted,

@@ -8,3 +8,9 @@ export function updateTimeOf(modifiedTime: ModifiedTime | undefined) {
   if (modifiedTime === undefined) return {};
   return { updateTime: modifiedTime instanceof Date ? timestampFromDate(modifiedTime) : modifiedTime };
 }
+
+/** The time to the nanosecond, which a Date cannot hold. */
+export function timeOf(timeNs: bigint): { readonly seconds: bigint; readonly nanos: number } {
+  const nanos = ((timeNs % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
+  return { seconds: (timeNs - nanos) / 1_000_000_000n, nanos: Number(nanos) };
+}

@@ -1,3 +1,4 @@
+import { RELEASES_KEPT } from "@safefile/client";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
 import { deploy } from "../sync/deploy.js";
@@ -5,8 +6,6 @@ import { releases } from "../sync/switch.js";
 import { sync } from "../sync/sync.js";
 import { cancelTreeJob, treeJobs, watchTreeJob } from "../tree-jobs.js";
 import { excluding, identified, labelled, positive } from "./options.js";
-
-const RELEASES_KEPT = 5;
 
 /** Adds the commands that make a tree of the volume equal to a local one, and those for jobs in batches. */
 export function addTrees(program: Command, { connected }: Invocation): void {

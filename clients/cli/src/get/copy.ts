@@ -1,11 +1,11 @@
 import { linkSync, renameSync, rmSync } from "node:fs";
 import { lutimes } from "node:fs/promises";
 import path from "node:path";
+import type { IsExcluded } from "@safefile/client/internal/sync/excluded";
+import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { unspelled } from "#services/model/spelling.js";
-import type { IsExcluded } from "../excludes.js";
 import { CliError } from "../failure.js";
 import { secondsOf, stagedBeside } from "../local-file.js";
-import { localReason } from "../local-reason.js";
 import { onDisk, shownName } from "../names.js";
 import type { Entry, Placed } from "./entry.js";
 import { makeLink } from "./links.js";

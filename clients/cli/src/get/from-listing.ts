@@ -1,8 +1,8 @@
 import { type FileInfo, FileType, type LeftOutEntry } from "@safefile/client";
+import { eachParallel } from "@safefile/client/internal/sync/pool";
 import { CliError, EXIT } from "../failure.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
 import type { View } from "../past/view.js";
-import { eachParallel } from "../pool.js";
 import type { Arriving, Copy } from "./copy.js";
 import { attributesOf, type Entry, mtimeNsOf, type Placed } from "./entry.js";
 

@@ -1,10 +1,10 @@
 /** The tools that name the state of a tree, and return to it. */
 import { randomUUID } from "node:crypto";
 import { isReason, type Snapshot } from "@safefile/client";
+import { eachParallel } from "@safefile/client/internal/sync/pool";
 import { z } from "zod";
 import { count, volumePath } from "../command-context.js";
 import { CliError } from "../failure.js";
-import { eachParallel } from "../pool.js";
 import { msOf, timeText } from "../shown.js";
 import { otherAuthors } from "./authors.js";
 import { GLOBS } from "./globs.js";

@@ -1,7 +1,6 @@
+import type { SyncChange, SyncSummary } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { sizeText } from "../shown.js";
-import type { Change, Plan } from "./plan.js";
-import { bytesOf } from "./transfer.js";
 
 export interface ReportFlags {
   readonly dryRun?: boolean | undefined;
@@ -14,31 +13,22 @@ const DONE = { add: "added", replace: "replaced", update: "updated", delete: "de
 /** Lists the changes: for programs always, for people in a dry run or on request. */
 export async function listChanges(
   { output }: CommandContext,
-  changes: readonly Change[],
+  changes: readonly SyncChange[],
   { dryRun, verbose }: ReportFlags,
 ): Promise<void> {
   if (!output.json && !dryRun && !verbose) return;
-  const documentOf = ({ action, path, type, step }: Change) => ({
-    event: "change",
-    action,
-    path,
-    type,
-    sentBytes: bytesOf([step]),
-  });
-  const lineOf = ({ action, path, type }: Change): string =>
+  const documentOf = (change: SyncChange) => ({ event: "change", ...change });
+  const lineOf = ({ action, path, type }: SyncChange): string =>
     `${dryRun ? `would ${action}` : DONE[action]} ${path}${type === "directory" ? "/" : ""}`;
   for (let at = 0; at < changes.length; at += PAGE_SIZE)
     await output.items(changes.slice(at, at + PAGE_SIZE), documentOf, lineOf);
 }
 
 /** The counts of a plan, for programs and for people. */
-export function summaryOf(
-  { changes, unchanged }: Pick<Plan, "changes" | "unchanged">,
-  { dryRun = false }: ReportFlags,
-) {
+export function summaryOf({ changes, unchanged }: SyncSummary, { dryRun = false }: ReportFlags) {
   const counts = { added: 0, replaced: 0, updated: 0, deleted: 0, unchanged };
   for (const { action } of changes) counts[DONE[action]] += 1;
-  const sentBytes = bytesOf(changes.map(({ step }) => step));
+  const sentBytes = changes.reduce((sum, change) => sum + change.sentBytes, 0);
   const parts = Object.entries(counts).flatMap(([word, number]) =>
     number > 0 || word === "unchanged" ? `${number} ${dryRun && word !== "unchanged" ? "would be " : ""}${word}` : [],
   );

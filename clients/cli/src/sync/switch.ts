@@ -1,11 +1,9 @@
-import { SafefileError, type TreeStep } from "@safefile/client";
+import * as library from "@safefile/client";
 import { type CommandContext, filePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
-import { isKnown } from "../known-path.js";
 import { shellWord } from "../names.js";
 import { timeText } from "../shown.js";
-import { isOvertaken, Releases } from "./releases.js";
-import { explained, type TransferFlags, transfer } from "./transfer.js";
+import { explained, type TransferFlags } from "./transfer.js";
 
 export interface SwitchFlags extends Pick<TransferFlags, "label" | "lockId"> {
   readonly back?: boolean;
@@ -15,74 +13,41 @@ export interface SwitchFlags extends Pick<TransferFlags, "label" | "lockId"> {
 /** `releases PATH` */
 export async function releases(context: CommandContext, typed: string, flags: SwitchFlags): Promise<void> {
   const path = filePath(typed);
-  if (!flags.back && flags.to === undefined) return await list(context, await releasesOf(context, path));
-  const { release, previous } = await switchRelease(context, path, flags);
+  const { client, output, signal } = context;
+  const fail = (error: unknown) => Promise.reject(withProposal(error, context, path));
+  if (!flags.back && flags.to === undefined)
+    return await list(context, await library.releases(client, path, { signal }).catch(fail));
+  const options = { ...flags, labels: flags.label, signal };
+  const { release, previous = null } = await library.switchRelease(client, path, options).catch(fail);
   const line = `${path} is release ${release}${release === previous ? " already" : ""}`;
-  await context.output.result({ path, release, previous }, line);
+  await output.result({ path, release, previous }, line);
 }
 
-async function releasesOf(context: CommandContext, path: string): Promise<Releases> {
-  const all = await Releases.read(context, path);
-  if (all.trees.size > 0) return all;
-  throw new CliError(`${path} has no releases. \`safefile deploy\` makes them.`, EXIT.notFound, {
-    details: [`${context.output.proposal`restore ${path} --as-of TIME`} brings any other directory back.`],
-  });
-}
-
-/** The step that makes a switch to `release` hold only while that is kept; undefined if it was never served. */
-async function keepingStep(context: CommandContext, all: Releases, release: number): Promise<TreeStep | undefined> {
-  const note = all.trees.has(release) && all.notes.get(release);
-  // A deploy deletes a release together with its note.
-  if (note) return { action: "check", path: note.path, etag: note.etag };
-  const step = all.noteStep(release, undefined);
-  // A restore has brought the directory back without its note.
-  return all.unmarked.has(release) && (await isKnown(context, step.path)) ? step : undefined;
-}
-
-export async function switchRelease(context: CommandContext, path: string, flags: SwitchFlags) {
+function withProposal(error: unknown, context: CommandContext, path: string): unknown {
+  if (!(error instanceof library.SyncError)) return explained(error, context);
   const { output } = context;
-  const all = await releasesOf(context, path);
-  const { current } = all;
-  const wanted = flags.to ?? (await (current ? all.previousOf(current) : all.lastServed()));
-  const keeping = wanted && (await keepingStep(context, all, wanted));
-  if (!wanted || !keeping) {
-    const lack = flags.to ? `no release ${flags.to} that was ever served` : "no release before the current one";
-    throw new CliError(
-      `${path} has ${lack}. Nothing was changed; see ${output.proposal`releases ${path}`}.`,
-      EXIT.notFound,
-    );
-  }
-  if (all.found && all.found.linkTarget.length === 0)
-    throw new CliError(`${path} is no link. Nothing was changed.`, EXIT.conflict);
-  const steps = [all.linkStep(wanted), keeping];
-  if (wanted !== current)
-    await transfer({ ...context, progress: false }, "", steps, flags).catch((error: unknown) => {
-      if (isOvertaken(error))
-        throw new CliError(`Another deploy or change of ${path} came first. Nothing was changed.`, EXIT.conflict);
-      if (!(error instanceof SafefileError && error.outcome === "UNKNOWN")) throw explained(error, context);
-      throw new CliError(
-        `The switch may have been made or not. Repeat it with ${output.proposal`releases ${path} --to ${wanted}`}.`,
-        EXIT.unknown,
-      );
+  const { problem, finding, facts } = error;
+  if (problem === "no-releases")
+    return new CliError(`${finding} \`safefile deploy\` makes them.`, EXIT.notFound, {
+      details: [`${output.proposal`restore ${path} --as-of TIME`} brings any other directory back.`],
     });
-  return { release: wanted, previous: current ?? null };
+  if (problem === "no-such-release")
+    return new CliError(`${finding} Nothing was changed; see ${output.proposal`releases ${path}`}.`, EXIT.notFound);
+  if (problem !== "switch-unknown") return error;
+  const again = output.proposal`releases ${path} --to ${facts.release!}`;
+  return new CliError(`${finding} Repeat it with ${again}.`, EXIT.unknown);
 }
 
-async function list({ output }: CommandContext, all: Releases): Promise<void> {
-  for (const release of [...all.trees.keys()].sort((left, right) => right - left)) {
-    const switchTime = timeText(all.notes.get(release)?.updateTime);
-    const current = release === all.current;
-    const { identity = "", labels = {} } = (await all.deployOf(release)) ?? {};
+async function list({ output }: CommandContext, all: readonly library.Release[]): Promise<void> {
+  for (const { release, path, current, identity, labels, switchTime: time } of all) {
+    const switchTime = timeText(time);
     const columns = [
       `${String(release).padEnd(6)} ${(switchTime ?? "never served").padEnd(24)}`,
-      all.pathOf(release),
+      path,
       current && "current",
       identity && `by ${shellWord(identity)}`,
       ...Object.entries(labels).map(([key, value]) => `${shellWord(key)}=${shellWord(value)}`),
     ];
-    await output.item(
-      { release, path: all.pathOf(release), switchTime, current, identity, labels },
-      columns.filter(Boolean).join("  "),
-    );
+    await output.item({ release, path, switchTime, current, identity, labels }, columns.filter(Boolean).join("  "));
   }
 }

@@ -1,13 +1,13 @@
-import type { CommandContext } from "../command-context.js";
-import type { IsExcluded } from "../excludes.js";
+import type { SyncContext } from "./context.js";
 import type { DigestedFile } from "./digests.js";
+import type { IsExcluded } from "./excluded.js";
 import { LocalChangeError } from "./local-change.js";
 import { readSource, type SourceTree } from "./source-tree.js";
 import { TargetTree } from "./target-tree.js";
 
 /** Reads a local tree while the replica lists one of the volume; undefined stands for none. */
 export async function readBoth(
-  context: CommandContext,
+  context: SyncContext,
   local: string,
   root: string | undefined,
   isExcluded: IsExcluded,

@@ -3,8 +3,8 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { test } from "node:test";
-import { walkLocal } from "../local-tree.js";
 import { digestAll } from "./digests.js";
+import { walkLocal } from "./local-tree.js";
 
 test("entries that vanish, grow or change their type while a tree is read are told apart", async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), "safefile-living-"));

@@ -1,14 +1,13 @@
 import { stat } from "node:fs/promises";
-import { type CommandContext, count } from "../command-context.js";
-import { composedIn } from "../composed-names.js";
-import type { IsExcluded } from "../excludes.js";
-import { CliError, EXIT } from "../failure.js";
-import { type LeftOut, leftOutLine } from "../left-out.js";
-import { type LocalDirectory, type LocalFile, type LocalLink, type LocalTree, walkLocal } from "../local-tree.js";
-import { onDisk, shownName } from "../names.js";
-import { Progress } from "../progress.js";
+import { onDisk, shownName } from "../paths/shown-name.js";
+import { composedIn } from "./composed-names.js";
+import type { SyncContext } from "./context.js";
 import { type DigestedFile, digestAll } from "./digests.js";
+import type { IsExcluded } from "./excluded.js";
+import type { LeftOut } from "./left-out.js";
 import { LocalChangeError } from "./local-change.js";
+import { type LocalDirectory, type LocalFile, type LocalLink, type LocalTree, walkLocal } from "./local-tree.js";
+import { SyncError } from "./sync-error.js";
 
 export type SourceEntry =
   | ({ readonly type: "file" } & DigestedFile)
@@ -23,15 +22,19 @@ export type SourceTree = ReadonlyMap<string, SourceEntry>;
  * whole on the volume.
  */
 export async function readSource(
-  context: CommandContext,
+  context: SyncContext,
   local: string,
   isExcluded: IsExcluded,
   root: string | undefined,
 ): Promise<{ source: SourceTree; vanished: LocalTree["vanished"] }> {
-  const { output, signal } = context;
+  const { onNotice, signal } = context;
   const top = await stat(onDisk(local), { bigint: true });
   if (!top.isDirectory())
-    throw new CliError(`${local} is no directory: write a file with \`safefile put\``, EXIT.usage);
+    throw new SyncError(
+      "source-not-directory",
+      `${local} is no directory.`,
+      "Nothing was changed; write a file with `upload`.",
+    );
   const tree = await walkLocal(local, signal, {
     links: true,
     isExcluded,
@@ -45,10 +48,7 @@ export async function readSource(
   const now = await stat(onDisk(local), { bigint: true });
   if (now.ino !== top.ino || now.dev !== top.dev) throw new LocalChangeError(local);
   const vanished = [...tree.vanished, ...unopened];
-  for (const entry of [...tree.skipped, ...vanished.map(wentAway)]) {
-    await output.item({ event: "skipped", ...entry });
-    output.note(`safefile: ${entry.path}: skipped: ${entry.reason}`);
-  }
+  for (const entry of [...tree.skipped, ...vanished.map(wentAway)]) await onNotice?.({ kind: "skipped", entry });
   const entries = new Map<string, SourceEntry>();
   for (const directory of tree.directories) entries.set(directory.relative, { type: "directory", ...directory });
   for (const file of digested) entries.set(file.relative, { type: "file", ...file });
@@ -62,26 +62,20 @@ export const wentAway = ({ local }: Pick<LocalFile, "local">): LeftOut => ({
   reason: "it went away meanwhile",
 });
 
-/** `digestAll` with a bar. */
-export function readFiles(
-  { output, progress: wish, signal }: CommandContext,
-  local: string,
-  files: readonly LocalFile[],
-) {
-  const progress = new Progress(output, `read ${local}`, wish);
+/** `digestAll` with progress. */
+export function readFiles({ onProgress, onTaskEnd, signal }: SyncContext, local: string, files: readonly LocalFile[]) {
   const totals = { filesTotal: files.length, bytesTotal: files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
-  const onProgress = (filesDone: number, bytesDone: number) =>
-    progress.update({ ...totals, filesDone, bytesDone, phase: "read" });
-  return digestAll(files, signal, onProgress).finally(() => progress.stop());
+  const report = async (filesDone: number, bytesDone: number) =>
+    await onProgress?.({ ...totals, filesDone, bytesDone, task: `read ${local}`, phase: "read" });
+  return digestAll(files, signal, report).finally(onTaskEnd);
 }
 
-async function refuseLeftOut({ output }: CommandContext, entries: readonly LeftOut[]): Promise<void> {
+async function refuseLeftOut({ onNotice }: SyncContext, entries: readonly LeftOut[]): Promise<void> {
   if (entries.length === 0) return;
-  for (const entry of entries) {
-    await output.item({ event: "left_out", ...entry });
-    output.note(`safefile: ${leftOutLine(entry).replace(": left out", ": cannot be sent")}`);
-  }
-  throw new CliError(
-    `${count(entries.length, "path")} cannot be sent. Nothing was changed; fix them, or --exclude them.`,
+  for (const entry of entries) await onNotice?.({ kind: "unsendable", entry });
+  throw new SyncError(
+    "source-unsendable",
+    `${entries.length} ${entries.length === 1 ? "path" : "paths"} cannot be sent.`,
+    `Nothing was changed; fix or exclude them. The first is ${entries[0]?.path}: ${entries[0]?.reason}.`,
   );
 }

@@ -2,8 +2,9 @@
  * A local name is sent with its own bytes. One that is not in NFC is sent in NFC instead where that is the same name for
  * everybody: macOS finds a file by any normal form, and versions up to 0.3.0 have written and taken only NFC.
  */
-import { isReason, type SafefileClient } from "@safefile/client";
-import { spelled } from "#services/model/spelling.js";
+import type { SafefileClient } from "../client.js";
+import { spelled } from "../paths/spelling.js";
+import { isReason } from "../safefile-error.js";
 
 /** Whether the local `name` goes into `directory`, which is relative to the target, in NFC. */
 export type IsComposed = (directory: string, name: string) => Promise<boolean>;

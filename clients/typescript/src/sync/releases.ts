@@ -1,8 +1,11 @@
-import { type FileInfo, FileType, isReason, type Revision, type TreeStep } from "@safefile/client";
-import { releaseNote, releaseOf, releaseTarget } from "@safefile/client/internal/paths/release-link";
-import { bytesOfSpelling } from "#services/model/spelling.js";
-import { baseName, type CommandContext } from "../command-context.js";
-import { CliError } from "../failure.js";
+import { posix } from "node:path";
+import { type FileInfo, FileType, type Revision } from "../gen/safefile/v1/common_pb.js";
+import { releaseNote, releaseOf, releaseTarget } from "../paths/release-link.js";
+import { bytesOfSpelling } from "../paths/spelling.js";
+import { isReason } from "../safefile-error.js";
+import type { TreeStep } from "../tree-steps.js";
+import type { SyncContext } from "./context.js";
+import { SyncError } from "./sync-error.js";
 import { unlessNotFound } from "./target-tree.js";
 
 const NUMBERED = /^([1-9]\d{0,14})(\.json|\.new)?$/;
@@ -25,7 +28,7 @@ export class Releases {
   next = 1;
 
   private constructor(
-    private readonly context: CommandContext,
+    private readonly context: SyncContext,
     readonly path: string,
     /** What is at the path. */
     readonly found: FileInfo | undefined,
@@ -33,14 +36,14 @@ export class Releases {
     this.directory = `${path}.releases`;
   }
 
-  static async read(context: CommandContext, path: string): Promise<Releases> {
+  static async read(context: SyncContext, path: string): Promise<Releases> {
     const { client, signal } = context;
     // The link comes first. Each switch holds only while it is still the same.
     const releases = new Releases(context, path, await client.stat(path, { signal }).catch(unlessNotFound));
     const [directories, marked] = [new Map<number, FileInfo>(), new Set<number>()];
     try {
       for await (const entry of client.list(releases.directory, { signal })) {
-        const [, digits, ending] = NUMBERED.exec(baseName(entry.path)) ?? [];
+        const [, digits, ending] = NUMBERED.exec(posix.basename(entry.path)) ?? [];
         if (!digits) continue;
         const number = Number(digits);
         releases.next = Math.max(releases.next, number + 1);
@@ -100,7 +103,7 @@ export class Releases {
       const { previous } = JSON.parse(Buffer.from(bytes).toString());
       return previous < number && this.trees.has(previous) ? previous : undefined;
     } catch {
-      throw new CliError(`${note.path} is damaged. Roll it back, or delete it.`);
+      throw new SyncError("note-damaged", `${note.path} is damaged.`, "Roll it back, or delete it.");
     }
   }
 

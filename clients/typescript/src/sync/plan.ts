@@ -1,12 +1,12 @@
-import { type FileInfo, FileType, type TreeStep } from "@safefile/client";
-import { comparable } from "#services/model/spelling.js";
-import type { IsExcluded } from "../excludes.js";
-import { CliError, EXIT } from "../failure.js";
-import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
-import { timeOf } from "../put-file.js";
-import { nameOf } from "../shown.js";
+import { type FileInfo, FileType } from "../gen/safefile/v1/common_pb.js";
+import { timeOf } from "../modified-time.js";
+import { comparable } from "../paths/spelling.js";
+import type { TreeStep } from "../tree-steps.js";
 import { contentOf } from "./digests.js";
+import type { IsExcluded } from "./excluded.js";
+import { type LeftOut, leftOutOf, relativeOfLeftOut, typeOf } from "./left-out.js";
 import type { SourceEntry, SourceTree } from "./source-tree.js";
+import { SyncError, type SyncProblem } from "./sync-error.js";
 import type { TargetTree } from "./target-tree.js";
 
 /** The owner keeps these rights to a directory, or a replica that is not root could not list it. */
@@ -51,7 +51,7 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
     if (unreadable.size > 0 && [relative, ...ancestorsOf(relative)].some((each) => unreadable.has(each))) continue;
     const path = target.pathOf(relative);
     const there = target.entries.get(relative);
-    if (there && nameOf(FileType, there.type) !== entry.type) {
+    if (there && typeOf(there.type) !== entry.type) {
       checkReplaceable(there, relative, occupied.has(relative), options);
       replaced.add(relative);
     }
@@ -79,9 +79,10 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   const refuseTwin = (relative: string, path: string): void => {
     const composed = comparable(relative);
     if (composed === relative || !source.has(composed) || source.has(relative) || target.entries.has(composed)) return;
-    throw new CliError(
-      `${path} is in the way: its name is not in NFC, so the tree would have it twice. Nothing was changed; \`safefile adopt\` gives it the name in NFC.`,
-      EXIT.conflict,
+    throw new SyncError(
+      "target-not-nfc",
+      `${path} is in the way: its name is not in NFC, so the tree would have it twice.`,
+      "Nothing was changed; `adopt` gives it the name in NFC.",
     );
   };
   if (!deletes) for (const [relative, { path }] of target.entries) refuseTwin(relative, path);
@@ -98,7 +99,7 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   for (const [relative, there] of [...target.entries].reverse()) {
     if (source.has(relative)) continue;
     const { path } = there;
-    const type = nameOf(FileType, there.type);
+    const type = typeOf(there.type);
     const isUnwanted = deletes && !isExcluded(relative, type === "directory") && !isLostAndFound(relative, source);
     if (isUnwanted && type === "other")
       leftOut.push({ path, type, reason: "sync deletes no special file; `safefile rm -r` of its directory does" });
@@ -115,15 +116,15 @@ function isLostAndFound(relative: string, source: SourceTree): boolean {
 }
 
 function checkReplaceable({ path, type }: FileInfo, relative: string, isOccupied: boolean, options: PlanOptions): void {
-  const refuse = (problem: string, advice: string): never => {
-    throw new CliError(`${path} is in the way: it is ${problem}. Nothing was changed; ${advice}.`, EXIT.conflict);
+  const refuse = (problem: string, advice: string, kind: SyncProblem = "target-in-the-way"): never => {
+    throw new SyncError(kind, `${path} is in the way: it is ${problem}.`, `Nothing was changed; ${advice}.`);
   };
   if (type === FileType.OTHER) refuse("a special file", "remove it on the volume");
   if (relative === "")
     refuse(type === FileType.SYMLINK ? "a symbolic link, which is never followed" : "a file", "name a directory");
   if (options.isExcluded(relative, type === FileType.DIRECTORY)) refuse("excluded, and of another type", "remove it");
   if (isOccupied && options.delete) refuse("a directory with entries that stay", "remove them");
-  if (isOccupied) refuse("a directory that is not empty", "add --delete");
+  if (isOccupied) refuse("a directory that is not empty", "set `delete`", "target-not-empty");
 }
 
 function changeOf(path: string, entry: SourceEntry, there: FileInfo | undefined, times: boolean): Change | undefined {
@@ -139,7 +140,7 @@ function changeOf(path: string, entry: SourceEntry, there: FileInfo | undefined,
     ...{ action, path, type },
     step: { ...stepOf(path, entry, times), ...conditionOf(there), ...more },
   });
-  if (nameOf(FileType, there.type) !== type) return anew("replace", { replaceType: true });
+  if (typeOf(there.type) !== type) return anew("replace", { replaceType: true });
   if (type === "directory") return there.mode === (entry.mode | OWNER) ? undefined : anew("update");
   if (!(type === "file" ? entry.sha256.equals(there.sha256) : entry.target.equals(there.linkTarget)))
     return anew("replace");

@@ -1,16 +1,18 @@
 import { createHash } from "node:crypto";
-import { type FileInfo, FileType, isReason, type LeftOutEntry } from "@safefile/client";
-import type { CommandContext } from "../command-context.js";
-import { CliError, EXIT } from "../failure.js";
-import { eachParallel } from "../pool.js";
+import { type FileInfo, FileType } from "../gen/safefile/v1/common_pb.js";
+import type { LeftOutEntry } from "../gen/safefile/v1/file_ops_service_pb.js";
+import { isReason } from "../safefile-error.js";
+import type { SyncContext } from "./context.js";
 import type { DigestedFile } from "./digests.js";
+import { eachParallel } from "./pool.js";
+import { SyncError } from "./sync-error.js";
 
 const DOWNLOADS_PARALLEL = 16;
 /** The service may have to read large files before it answers. */
 const VERIFY_MS = 3_600_000;
 
 /** The options of a call whose digests decide that a file need not be sent. */
-export const verifying = ({ timeoutMs = VERIFY_MS }: CommandContext) => ({ verify: true, deadlineMs: timeoutMs });
+export const verifying = ({ timeoutMs = VERIFY_MS }: SyncContext) => ({ verify: true, deadlineMs: timeoutMs });
 
 /** A tree of the volume as it was listed. */
 export class TargetTree {
@@ -21,12 +23,7 @@ export class TargetTree {
   constructor(readonly root: string) {}
 
   /** A root that is no directory is its only entry. Without `isCompared`, a digest may be out of date. */
-  static async list(
-    context: CommandContext,
-    root: string,
-    signal: AbortSignal,
-    isCompared = true,
-  ): Promise<TargetTree> {
+  static async list(context: SyncContext, root: string, signal: AbortSignal, isCompared = true): Promise<TargetTree> {
     const { client } = context;
     const tree = new TargetTree(root);
     const found = await client.stat(root, { signal }).catch(unlessNotFound);
@@ -60,7 +57,7 @@ export class TargetTree {
   }
 
   /** The service knows no digest of a file that another program wrote. This reads those that may equal a local one. */
-  async learnDigests({ client, signal }: CommandContext, files: Iterable<DigestedFile>): Promise<void> {
+  async learnDigests({ client, signal }: SyncContext, files: Iterable<DigestedFile>): Promise<void> {
     const unknown: FileInfo[] = [];
     for (const { relative, sizeBytes } of files) {
       const there = this.entries.get(relative);
@@ -72,16 +69,17 @@ export class TargetTree {
       const digest = createHash("sha256");
       for await (const data of download ?? []) digest.update(data);
       if (download?.file?.etag !== there.etag)
-        throw new CliError(
-          `${there.path} changed while it was compared. Nothing was changed; run the command again.`,
-          EXIT.conflict,
+        throw new SyncError(
+          "target-changed",
+          `${there.path} changed while it was compared.`,
+          "Nothing was changed; try again.",
         );
       there.sha256 = digest.digest();
     });
   }
 
   /** Whether `path`, or a directory of this tree above it, is no longer of the type that was listed. */
-  async hasChangedType({ client, signal }: CommandContext, path: string): Promise<boolean> {
+  async hasChangedType({ client, signal }: SyncContext, path: string): Promise<boolean> {
     if (this.root !== "" && !`${path}/`.startsWith(`${this.root}/`)) return false;
     const names = this.relativeOf(path).split("/");
     for (let depth = 0; depth <= names.length; depth++) {

@@ -2,13 +2,13 @@ import { type BigIntStats, lstatSync, readdirSync, readlinkSync } from "node:fs"
 import { stat as statOf } from "node:fs/promises";
 import path from "node:path";
 import { setImmediate as pause } from "node:timers/promises";
-import { problemOfPath } from "#services/model/path-problem.js";
-import { rawTextOf, spelled } from "#services/model/spelling.js";
+import { problemOfPath } from "../paths/path-problem.js";
+import { onDisk, shownName } from "../paths/shown-name.js";
+import { rawTextOf, spelled } from "../paths/spelling.js";
 import type { IsComposed } from "./composed-names.js";
-import { type IsExcluded, NONE_EXCLUDED } from "./excludes.js";
+import { type IsExcluded, NONE_EXCLUDED } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
 import { hasVanished, localReason } from "./local-reason.js";
-import { onDisk, shownName } from "./names.js";
 import { eachParallel } from "./pool.js";
 
 /** The walk makes its calls at once, and lets signals and answers in after so many. */

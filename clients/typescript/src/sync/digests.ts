@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
 import { setImmediate as pause } from "node:timers/promises";
-import type { LeftOut } from "../left-out.js";
-import { hasVanished, localReason } from "../local-reason.js";
-import { fileOf, type LocalFile } from "../local-tree.js";
-import { onDisk, shownName } from "../names.js";
+import { onDisk, shownName } from "../paths/shown-name.js";
+import type { LeftOut } from "./left-out.js";
 import { LocalChangeError } from "./local-change.js";
+import { hasVanished, localReason } from "./local-reason.js";
+import { fileOf, type LocalFile } from "./local-tree.js";
 
 const PIECE_BYTES = 256 * 1024;
 /** Calls are made at once, since a trip through the thread pool costs more than a small file. So many bytes, then a pause. */

@@ -1,0 +1,59 @@
+import type { SafefileClient } from "../client.js";
+import type { IsExcluded } from "./excluded.js";
+import type { LeftOut } from "./left-out.js";
+
+export interface SyncProgress {
+  /** What is being done, for people, such as "read ./site". */
+  readonly task: string;
+  /** "read", "send", a stage of the transaction, or "done". */
+  readonly phase: string;
+  readonly filesTotal: number;
+  readonly filesDone: number;
+  readonly bytesTotal: number;
+  readonly bytesDone: number;
+}
+
+export type SyncNotice =
+  /** A local entry that holds no data or has vanished, and one that fails the call. */
+  | { readonly kind: "skipped" | "unsendable"; readonly entry: LeftOut }
+  /** Only the first bytes of a local file were sent, because it has grown since it was read. */
+  | { readonly kind: "grown"; readonly path: string; readonly sentBytes: number }
+  /** A `warning` says that the result lacks something at `path`. */
+  | { readonly kind: "note" | "warning"; readonly path: string; readonly message: string };
+
+export interface SyncObserver {
+  readonly onProgress?: ((progress: SyncProgress) => void | Promise<void>) | undefined;
+  /** Called when the task of the last progress has ended, with or without success. */
+  readonly onTaskEnd?: (() => void) | undefined;
+  readonly onNotice?: ((notice: SyncNotice) => void | Promise<void>) | undefined;
+}
+
+export interface SyncCallOptions extends SyncObserver {
+  readonly signal?: AbortSignal | undefined;
+  /** How long the service may read files for one page of the comparison. Default: an hour. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The options that `sync` and `deploy` share. */
+export interface LocalTreeOptions extends SyncCallOptions {
+  /** Gets paths relative to the tree. An excluded directory is excluded with all below it. */
+  readonly isExcluded?: IsExcluded | undefined;
+  /** Compare and send modification times. Default: true. */
+  readonly times?: boolean | undefined;
+  /** Go on although the local directory has no files. */
+  readonly allowEmpty?: boolean | undefined;
+  readonly dryRun?: boolean | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly lockId?: string | undefined;
+}
+
+export interface SyncContext extends SyncCallOptions {
+  readonly client: SafefileClient;
+  readonly signal: AbortSignal;
+}
+
+export const contextOf = (client: SafefileClient, options: SyncCallOptions): SyncContext => ({
+  ...options,
+  client,
+  signal: options.signal ?? new AbortController().signal,
+});

@@ -1,0 +1,276 @@
+import { randomUUID } from "node:crypto";
+import { posix } from "node:path";
+import type { SafefileClient } from "../client.js";
+import { FileType, type MutationResult } from "../gen/safefile/v1/common_pb.js";
+import { timeOf } from "../modified-time.js";
+import { checkDryRun } from "../refusal.js";
+import { SafefileError } from "../safefile-error.js";
+import type { TreeStep } from "../tree-steps.js";
+import { isEmpty, readBoth } from "./comparison.js";
+import { contextOf, type LocalTreeOptions, type SyncContext } from "./context.js";
+import { type IsExcluded, NONE_EXCLUDED, withDescendants } from "./excluded.js";
+import { againIfChanged } from "./local-change.js";
+import { planOf, stepOf } from "./plan.js";
+import { isOvertaken, Releases } from "./releases.js";
+import type { SourceTree } from "./source-tree.js";
+import { type SyncSummary, summaryOf } from "./summary.js";
+import { SyncError } from "./sync-error.js";
+import { type TargetTree, unlessNotFound } from "./target-tree.js";
+import { batchesOf, resumableId, transfer } from "./transfer.js";
+
+const SLASH = 0x2f;
+export const RELEASES_KEPT = 5;
+
+export interface DeployOptions extends LocalTreeOptions {
+  /** How many releases stay, with the new one. At least 2. Default: 5. */
+  readonly keep?: number | undefined;
+  /** If the path is a directory, make that the first release. Readers miss files for a moment. */
+  readonly replaceDirectory?: boolean | undefined;
+}
+
+/** Its changes are those that readers of the path see. */
+export interface Deployed extends SyncSummary {
+  /** The release that is served now, or in a dry run would be. */
+  readonly release: number;
+  /** False if the current release was equal to the local tree. */
+  readonly isNew: boolean;
+  /** The release before a new one. */
+  readonly previous?: number | undefined;
+  /** The old releases that were deleted. */
+  readonly removed: readonly number[];
+  /** Why an old release stays. The next deploy tries again. */
+  readonly removalError?: unknown;
+}
+
+type DeploySettings = DeployOptions & { readonly keep: number; readonly times: boolean };
+
+/**
+ * Builds a release in `PATH.releases`, and points the link `path` to it, so that readers switch at once. That takes two
+ * transactions: in a single one the link could be published before the files.
+ */
+export async function deploy(
+  client: SafefileClient,
+  local: string,
+  path: string,
+  options: DeployOptions = {},
+): Promise<Deployed> {
+  checkDryRun(options, "dryRun");
+  const { keep = RELEASES_KEPT, times = true } = options;
+  if (!(Number.isInteger(keep) && keep >= 2))
+    throw new RangeError("keep must be at least 2, because readers may still be in the release before");
+  if (path === "") throw new RangeError("path must not be the root of the volume");
+  const context = contextOf(client, options);
+  const isExcluded = withDescendants(options.isExcluded);
+  return await againIfChanged(context, () => deployOnce(context, local, path, isExcluded, { ...options, keep, times }));
+}
+
+async function deployOnce(
+  context: SyncContext,
+  local: string,
+  path: string,
+  isExcluded: IsExcluded,
+  options: DeploySettings,
+): Promise<Deployed> {
+  const note = (message: string) => context.onNotice?.({ kind: "note", path, message });
+  const releases = await Releases.read(context, path);
+  const { found, current } = releases;
+  const isPlain = found?.type === FileType.DIRECTORY;
+  if (found?.type === FileType.FILE) throw new SyncError("target-in-the-way", `${path} is a file.`);
+  const last = await releases.lastServed();
+  const base = isPlain ? path : last && releases.pathOf(last);
+  const { source, target } = await readBoth(context, local, base || undefined, isExcluded);
+  if (isEmpty(source) && !options.allowEmpty)
+    throw new SyncError(
+      "source-empty",
+      `${local} has no files.`,
+      "Nothing was changed; set `allowEmpty` if you mean that.",
+    );
+  const isAdopted = isPlain && target.entries.size + target.leftOut.length > 1;
+  if (isAdopted && !options.replaceDirectory)
+    throw new SyncError(
+      "target-is-directory",
+      `${path} is a directory, and cannot become a link without a moment in which readers miss files.`,
+      "Nothing was changed; set `replaceDirectory`, or deploy to a new path.",
+    );
+  if (isAdopted) checkAdoption(target, isExcluded);
+  for (const [relative, entry] of source)
+    if (entry.type === "symlink" && leadsOut(relative, entry.target))
+      await note(`the link ${relative} leads out of the release, which lies in ${releases.directory}`);
+  // How the new release differs from what readers see now, by the paths that they use.
+  const plan = planOf(source, target.renamed(path), { delete: true, times: options.times, isExcluded: NONE_EXCLUDED });
+  if (current && plan.changes.length === 0) {
+    const pruned = options.dryRun
+      ? { removed: (await releases.beside(current, options.keep)).filter((number) => number < current) }
+      : await prune(context, path, current, options);
+    return { ...summaryOf(plan, []), ...pruned, release: current, isNew: false };
+  }
+  const previous = isAdopted ? releases.next : last;
+  const release = releases.next + Number(isAdopted);
+  const steps = [releases.markStep(release), ...buildSteps(source, target, releases.pathOf(release), options)];
+  const switching = [releases.linkStep(release), releases.noteStep(release, previous)];
+  if (isAdopted)
+    switching.push(...adoptionSteps(target, releases.pathOf(previous!)), releases.noteStep(previous!, undefined));
+  const results: MutationResult[] = [];
+  try {
+    // A switch that the caller may not make is refused before anything is sent.
+    await transfer(context, "", switching, { ...options, dryRun: true });
+    const { lockId } = options;
+    const checking = { validateOnly: true, signal: context.signal, ...(lockId && { lockId }) };
+    await context.client.remove(releases.markOf(release), checking).catch(unlessNotFound);
+    results.push(...(await build(context, releases, steps, options)));
+    if (!options.dryRun) results.push(await switchTo(context, releases, release, switching, options));
+  } catch (error) {
+    if (!isOvertaken(error)) throw error;
+    throw new SyncError(
+      "overtaken",
+      `Another deploy or change of ${path} came first.`,
+      "This one has switched nothing; run it again to replace that.",
+      { cause: error },
+    );
+  }
+  const pruned = options.dryRun
+    ? { removed: await releases.beside(previous, options.keep - 1) }
+    : await prune(context, path, release, options);
+  if (!isPlain) await noteExcluded(context, path, target, isExcluded);
+  if (isAdopted) await note(`retention policies and schedules of ${path} do not reach ${releases.directory}`);
+  if (found?.type === FileType.SYMLINK && !current)
+    await note(`${path} led to ${Buffer.from(found.linkTarget)}, which is no release; its log has that link`);
+  return { ...summaryOf(plan, results), ...pruned, release, previous, isNew: true };
+}
+
+/** A release holds what was sent, and no more. What programs have put into the one before must not go in silence. */
+async function noteExcluded(
+  { onNotice }: SyncContext,
+  path: string,
+  before: TargetTree,
+  isExcluded: IsExcluded,
+): Promise<void> {
+  const gone = new Set<string>();
+  for (const [relative, entry] of before.entries) {
+    if (gone.has(posix.dirname(relative))) gone.add(relative);
+    else if (relative !== "" && isExcluded(relative, entry.type === FileType.DIRECTORY)) {
+      gone.add(relative);
+      const advice = `it stays at ${entry.path} until that release is deleted. Keep such files beside ${path}, behind a link`;
+      const message = `is excluded, so the new release lacks it; ${advice}`;
+      await onNotice?.({ kind: "warning", path: `${path}/${relative}`, message });
+    }
+  }
+}
+
+/** Files that the release before has, too, are copied on the server. */
+function buildSteps(source: SourceTree, base: TargetTree, root: string, { times }: DeploySettings): TreeStep[] {
+  return [...source].map(([relative, entry]): TreeStep => {
+    // Of two deploys that have chosen this number, one fails here.
+    if (relative === "") return { ...stepOf(root, entry, times), ifRevision: 0 };
+    const path = `${root}/${relative}`;
+    const twin = entry.type === "file" && base.twinOf(entry);
+    if (!twin) return stepOf(path, entry, times);
+    const modifiedTime = times || !twin.updateTime ? timeOf(entry.mtimeNs) : twin.updateTime;
+    return { action: "copy", path: twin.path, etag: twin.etag, target: path, mode: entry.mode, modifiedTime };
+  });
+}
+
+/** Whether a relative link climbs above the root of its tree. */
+const leadsOut = (relative: string, target: Uint8Array): boolean =>
+  target[0] !== SLASH && /^\.\.(\/|$)/.test(posix.join(relative, "..", Buffer.from(target).toString("latin1")));
+
+/** Throws if a plain directory has entries that would not survive their move into a release. */
+function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
+  for (const [relative, { path, type, linkTarget }] of entries) {
+    const problem =
+      relative !== "" && isExcluded(relative, type === FileType.DIRECTORY)
+        ? "is excluded, so it would leave the served tree, and be deleted with its release"
+        : type === FileType.SYMLINK && leadsOut(relative, linkTarget) && "would lead elsewhere from within a release";
+    if (problem)
+      throw new SyncError(
+        "target-in-the-way",
+        `${path} ${problem}.`,
+        "Nothing was changed; move it away, or deploy to a new path.",
+      );
+  }
+}
+
+/** Moves what a plain directory holds into a release of its own, so that there is a way back to it. */
+function adoptionSteps({ entries }: TargetTree, root: string): TreeStep[] {
+  return [...entries].flatMap(([relative, { path, mode }]): TreeStep[] => {
+    if (relative === "") return [{ action: "directory", path: root, mode, ifRevision: 0 }];
+    return relative.includes("/") ? [] : [{ action: "move", path, target: `${root}/${relative}` }];
+  });
+}
+
+/** No reader sees the release yet, so it may be built in batches. */
+async function build(
+  context: SyncContext,
+  releases: Releases,
+  all: readonly TreeStep[],
+  options: DeploySettings,
+): Promise<MutationResult[]> {
+  const { client, signal } = context;
+  const results: MutationResult[] = [];
+  const label = `deploy ${releases.path}`;
+  const batches = batchesOf(all);
+  let salt = "";
+  for (const steps of options.dryRun ? batches.slice(0, 1) : batches) {
+    const send = () =>
+      transfer(context, label, steps, {
+        ...options,
+        requestId: options.dryRun ? randomUUID() : resumableId(steps, options, releases.found?.etag, salt),
+      });
+    const { result } = await send();
+    results.push(result);
+    if (!result.replayed) continue;
+    // An earlier run has built the same, and that may have been deleted since.
+    const last = steps.at(-1)!;
+    if (await client.stat(last.action === "copy" ? last.target : last.path, { signal }).catch(unlessNotFound)) continue;
+    salt = randomUUID();
+    results.push((await send()).result);
+  }
+  return results;
+}
+
+async function switchTo(
+  context: SyncContext,
+  releases: Releases,
+  release: number,
+  steps: readonly TreeStep[],
+  options: DeploySettings,
+): Promise<MutationResult> {
+  const quiet = { ...context, onProgress: undefined, onTaskEnd: undefined };
+  try {
+    return (await transfer(quiet, "", [...steps, releases.unmarkStep(release)], options)).result;
+  } catch (error) {
+    // If this fails, too, the next deploy removes the release.
+    if (error instanceof SafefileError && isOvertaken(error))
+      await transfer(quiet, "", releases.removalSteps(release), options).catch(() => undefined);
+    throw error;
+  }
+}
+
+/** Deletes the releases before `release` that are not among the `keep` that stay. */
+async function prune(
+  context: SyncContext,
+  path: string,
+  release: number,
+  options: DeploySettings,
+): Promise<Pick<Deployed, "removed" | "removalError">> {
+  const removed: number[] = [];
+  try {
+    const releases = await Releases.read(context, path);
+    if (releases.current !== release) return { removed };
+    const unchanged: TreeStep = { action: "check", path, etag: releases.found!.etag };
+    for (const number of await releases.beside(release, options.keep)) {
+      // A higher number belongs to a deploy that is under way.
+      if (number > release) continue;
+      await transfer(
+        { ...context, onProgress: undefined, onTaskEnd: undefined },
+        "",
+        [...releases.removalSteps(number), unchanged],
+        options,
+      );
+      removed.push(number);
+    }
+  } catch (error) {
+    if (!isOvertaken(error)) return { removed, removalError: error };
+  }
+  return { removed };
+}

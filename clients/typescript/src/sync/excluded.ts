@@ -1,0 +1,18 @@
+import { posix } from "node:path";
+
+/** Tells whether a path below the root of a tree is excluded, by itself or with a directory above it. */
+export type IsExcluded = (relative: string, isDirectory: boolean) => boolean;
+
+export const NONE_EXCLUDED: IsExcluded = () => false;
+
+/** Extends a caller's function to all below an excluded directory. Otherwise `delete` would empty that directory. */
+export function withDescendants(isExcluded: IsExcluded | undefined): IsExcluded {
+  if (!isExcluded) return NONE_EXCLUDED;
+  const directories = new Map([[".", false]]);
+  const extended: IsExcluded = (relative, isDirectory) => {
+    const parent = posix.dirname(relative);
+    if (!directories.has(parent)) directories.set(parent, extended(parent, true));
+    return directories.get(parent) || isExcluded(relative, isDirectory);
+  };
+  return extended;
+}

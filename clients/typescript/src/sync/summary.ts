@@ -1,0 +1,23 @@
+import type { MutationResult } from "../gen/safefile/v1/common_pb.js";
+import type { Change, Plan } from "./plan.js";
+import { bytesOf } from "./transfer.js";
+
+/** One path that differs between the local tree and the volume. */
+export interface SyncChange extends Omit<Change, "step"> {
+  readonly sentBytes: number;
+}
+
+/** What a sync or a deploy has changed, or in a dry run would change. */
+export interface SyncSummary {
+  readonly changes: readonly SyncChange[];
+  /** How many paths were equal. */
+  readonly unchanged: number;
+  /** One for each transaction, in their order. `undo` takes their `operationId`. */
+  readonly results: readonly MutationResult[];
+}
+
+export const summaryOf = ({ changes, unchanged }: Plan, results: readonly MutationResult[]): SyncSummary => ({
+  changes: changes.map(({ action, path, type, step }) => ({ action, path, type, sentBytes: bytesOf([step]) })),
+  unchanged,
+  results,
+});

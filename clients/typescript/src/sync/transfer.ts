@@ -1,0 +1,105 @@
+import { createHash } from "node:crypto";
+import { lstatSync } from "node:fs";
+import { hostname, userInfo } from "node:os";
+import { TREE_PATHS_MAX, type TreeChanged, type TreeChangeProgress } from "../change-tree.js";
+import { onDisk, shownName } from "../paths/shown-name.js";
+import { isReason } from "../safefile-error.js";
+import type { TreeStep } from "../tree-steps.js";
+import type { LocalTreeOptions, SyncContext } from "./context.js";
+import { type DigestedFile, isYoung, type LocalContent } from "./digests.js";
+import { LocalChangeError } from "./local-change.js";
+
+export interface TransferOptions extends Pick<LocalTreeOptions, "labels" | "lockId" | "dryRun"> {
+  readonly requestId?: string | undefined;
+  /** Fail with UNIMPLEMENTED where the volume would have to be upgraded. */
+  readonly keepFormat?: boolean;
+}
+
+/** The steps of one batch. Tests set it, since a tree above the limit takes minutes. */
+const stepsMax = (): number => Number(process.env.SAFEFILE_TEST_BATCH_STEPS) || TREE_PATHS_MAX;
+
+export function batchesOf<T>(steps: readonly T[]): T[][] {
+  const size = stepsMax();
+  return Array.from({ length: Math.ceil(steps.length / size) }, (_, at) => steps.slice(at * size, (at + 1) * size));
+}
+
+export const bytesOf = (steps: readonly TreeStep[]): number =>
+  steps.reduce((sum, step) => sum + (step.action === "write" ? (step.sizeBytes ?? 0) : 0), 0);
+
+/** Sends one large transaction. A dry run only has it checked. */
+export async function transfer(
+  { client, onProgress: report, onTaskEnd, onNotice, signal }: SyncContext,
+  task: string,
+  steps: readonly TreeStep[],
+  options: TransferOptions,
+): Promise<TreeChanged> {
+  const { requestId, labels, lockId } = options;
+  const sent = {
+    ...(requestId !== undefined && { requestId }),
+    ...(labels && { labels }),
+    ...(lockId !== undefined && { lockId }),
+    validateOnly: options.dryRun ?? false,
+    keepFormat: options.keepFormat ?? false,
+    signal,
+  };
+  if (options.dryRun) return await client.changeTree(steps, sent);
+  const bytesTotal = bytesOf(steps);
+  const counts = { task, filesTotal: steps.length, filesDone: 0, bytesTotal, bytesDone: 0 };
+  const onProgress = (now: TreeChangeProgress): void =>
+    void report?.(
+      now.phase === "send"
+        ? { ...counts, bytesDone: now.doneBytes, phase: "send" }
+        : { ...counts, bytesDone: bytesTotal, filesDone: Math.min(now.doneCount, steps.length), phase: now.stage },
+    );
+  try {
+    const changed = await client.changeTree(steps, { ...sent, onProgress });
+    await report?.({ ...counts, phase: "done", bytesDone: bytesTotal, filesDone: steps.length });
+    onTaskEnd?.();
+    for (const { local, sizeBytes } of steps.flatMap(fileOf).filter(hasGrown))
+      await onNotice?.({ kind: "grown", path: shownName(local), sentBytes: sizeBytes });
+    return changed;
+  } catch (error) {
+    onTaskEnd?.();
+    const path = isReason(error, "CHECKSUM_MISMATCH") ? error.metadata.path : undefined;
+    const [changed] = steps.filter((step) => step.path === path).flatMap(fileOf);
+    throw changed ? new LocalChangeError(changed.local) : error;
+  }
+}
+
+/** The local file that a step sends, if any. */
+const fileOf = (step: TreeStep): DigestedFile[] =>
+  step.action === "write" && "file" in step.data ? [(step.data as LocalContent).file] : [];
+
+function hasGrown(file: DigestedFile): boolean {
+  try {
+    return isYoung(file) && lstatSync(onDisk(file.local)).size > file.sizeBytes;
+  } catch {
+    return false;
+  }
+}
+
+/** 32 hex digits that only the same steps give. */
+export function digestOfSteps(steps: readonly TreeStep[], ...more: unknown[]): string {
+  const digest = createHash("sha256").update(JSON.stringify(more));
+  for (const step of steps) {
+    const { sha256, target, modifiedTime, ...plain } = step as TreeStep & {
+      sha256?: Buffer;
+      target?: Buffer | string;
+      modifiedTime?: { seconds: bigint; nanos: number };
+    };
+    const time = modifiedTime && `${modifiedTime.seconds}.${modifiedTime.nanos}`;
+    digest.update(JSON.stringify([plain, sha256?.toString("hex"), target?.toString("hex"), time]));
+  }
+  return digest.digest("hex").slice(0, 32);
+}
+
+/**
+ * The request id under which the same call, made again by the same user, finds the bytes that it has sent. The service
+ * may also know it from a run that has ended, so the caller has to check an answer that is `replayed`.
+ */
+export const resumableId = (
+  steps: readonly TreeStep[],
+  { labels, lockId }: TransferOptions,
+  ...more: unknown[]
+): string =>
+  `tree.${digestOfSteps(steps, hostname(), process.getuid?.() ?? userInfo().username, labels, lockId, ...more)}`;
