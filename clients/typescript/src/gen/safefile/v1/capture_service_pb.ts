@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/capture_service.proto.
  */
 export const file_safefile_v1_capture_service: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUi2QMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSIAoYbGltaXRlZF9ieV9vbGRlcl9yZXBsaWNhGCkgASgIEhAKCGNvbXBsZXRlGDIgASgIEiwKEGluY29tcGxldGVfZXJyb3IYMyABKAsyEi5nb29nbGUucnBjLlN0YXR1cyI3CgtDYXB0dXJlUm9vbRIUCgxuZWVkZWRfYnl0ZXMYASABKAMSEgoKZnJlZV9ieXRlcxgCIAEoAyJNCg5DYXB0dXJlUHJvYmxlbRIMCgRwYXRoGAEgASgJEgwKBG5hbWUYAiABKAwSDgoGcmVhc29uGAQgASgJEg8KB3NraXBwZWQYBSABKAgiqAMKB0NhcHR1cmUSEgoKY2FwdHVyZV9pZBgBIAEoCRIxCgdyZXF1ZXN0GAIgASgLMiAuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVxdWVzdBIuCghwcm9ncmVzcxgDIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ncmVzcxItCghwcm9ibGVtcxgEIAMoCzIbLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ibGVtEiEKBWVycm9yGAUgASgLMhIuZ29vZ2xlLnJwYy5TdGF0dXMSLwoLY3JlYXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtpbmNhcm5hdGlvbhgIIAEoCRIQCgh0cmFjZV9pZBgJIAEoCRIQCghpZGVudGl0eRgKIAEoCRIRCgl0YWtlb3ZlcnMYCyABKAUSEQoJc2NoZWR1bGVkGAwgASgIEhYKDnVuc3RlYWR5X3BhdGhzGCggAygJIicKEUdldENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiOwoSR2V0Q2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImEKE0xpc3RDYXB0dXJlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RDYXB0dXJlc1Jlc3BvbnNlEiYKCGNhcHR1cmVzGAEgAygLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiKQoTV2F0Y2hDYXB0dXJlUmVxdWVzdBISCgpjYXB0dXJlX2lkGAEgASgJIj0KFFdhdGNoQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlIioKFENhbmNlbENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPgoVQ2FuY2VsQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImQKEEdldFN0YXR1c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIMCgRmb2xkGAQgASgIEhMKC2VudHJpZXNfbWF4GAUgASgFIqUBCgtTdGF0dXNFbnRyeRIMCgRwYXRoGAEgASgJEiYKBXN0YXRlGAIgASgOMhcuc2FmZWZpbGUudjEuRW50cnlTdGF0ZRIjCgR0eXBlGAMgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSEgoKc2l6ZV9ieXRlcxgEIAEoAxIVCg1lbnRyaWVzX2JlbG93GAUgASgDEhAKCHVuc3RlYWR5GCggASgIIqUCCg1TdGF0dXNTdW1tYXJ5EhgKEGVudHJpZXNfZXhhbWluZWQYASABKAMSGwoTZW50cmllc191bnByb3RlY3RlZBgCIAEoAxIXCg9lbnRyaWVzX2NoYW5nZWQYAyABKAMSFwoPZW50cmllc19kZWxldGVkGAQgASgDEhYKDmVudHJpZXNfZmFpbGVkGAUgASgDEhcKD2VudHJpZXNfc2tpcHBlZBgGIAEoAxISCgpzaXplX2J5dGVzGAcgASgDEiYKBHJvb20YCCABKAsyGC5zYWZlZmlsZS52MS5DYXB0dXJlUm9vbRIMCgRnb25lGBQgASgIEhYKDnN0b3JlZF9leGNsdWRlGBUgAygJEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMi1gEKEUdldFN0YXR1c1Jlc3BvbnNlEikKBWVudHJ5GAEgASgLMhguc2FmZWZpbGUudjEuU3RhdHVzRW50cnlIABIuCgdwcm9ibGVtGAIgASgLMhsuc2FmZWZpbGUudjEuQ2FwdHVyZVByb2JsZW1IABIuCghwcm9ncmVzcxgDIAEoCzIaLnNhZmVmaWxlLnYxLlN0YXR1c1N1bW1hcnlIABItCgdzdW1tYXJ5GAQgASgLMhouc2FmZWZpbGUudjEuU3RhdHVzU3VtbWFyeUgAQgcKBWV2ZW50IvYBCg9DYXB0dXJlU2NoZWR1bGUSDAoEcGF0aBgBIAEoCRIPCgdleGNsdWRlGAIgAygJEisKCGludGVydmFsGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCGlkZW50aXR5GAQgASgJEi8KC3VwZGF0ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIqCgxsYXN0X2NhcHR1cmUYBiABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlEigKBGtlZXAYByABKAsyGi5zYWZlZmlsZS52MS5SZXN0b3JlUG9pbnRzIl0KDVJlc3RvcmVQb2ludHMSDAoEbGFzdBgBIAEoBRIOCgZob3VybHkYAiABKAUSDQoFZGFpbHkYAyABKAUSDgoGd2Vla2x5GAQgASgFEg8KB21vbnRobHkYBSABKAUioQEKGVNldENhcHR1cmVTY2hlZHVsZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIrCghpbnRlcnZhbBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIoCgRrZWVwGAUgASgLMhouc2FmZWZpbGUudjEuUmVzdG9yZVBvaW50cyJMChpTZXRDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRIuCghzY2hlZHVsZRgBIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZSI8ChxEZWxldGVDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJIjAKHURlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEg8KB2RlbGV0ZWQYASABKAgiLQobTGlzdENhcHR1cmVTY2hlZHVsZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCSJPChxMaXN0Q2FwdHVyZVNjaGVkdWxlc1Jlc3BvbnNlEi8KCXNjaGVkdWxlcxgBIAMoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVTY2hlZHVsZSJFChRDaGVja0V4Y2x1ZGVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdleGNsdWRlGAMgAygJIikKFUNoZWNrRXhjbHVkZXNSZXNwb25zZRIQCgh3YXJuaW5ncxgBIAMoCSrAAQoMQ2FwdHVyZVN0YXRlEh0KGUNBUFRVUkVfU1RBVEVfVU5TUEVDSUZJRUQQABIZChVDQVBUVVJFX1NUQVRFX1JVTk5JTkcQARIbChdDQVBUVVJFX1NUQVRFX1NVQ0NFRURFRBACEiIKHkNBUFRVUkVfU1RBVEVfUEFSVElBTExZX0ZBSUxFRBADEhgKFENBUFRVUkVfU1RBVEVfRkFJTEVEEAQSGwoXQ0FQVFVSRV9TVEFURV9DQU5DRUxMRUQQBSp4CgpFbnRyeVN0YXRlEhsKF0VOVFJZX1NUQVRFX1VOU1BFQ0lGSUVEEAASGwoXRU5UUllfU1RBVEVfVU5QUk9URUNURUQQARIXChNFTlRSWV9TVEFURV9DSEFOR0VEEAISFwoTRU5UUllfU1RBVEVfREVMRVRFRBADMqIHCg5DYXB0dXJlU2VydmljZRJTCgxTdGFydENhcHR1cmUSIC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVzcG9uc2USTQoKR2V0Q2FwdHVyZRIeLnNhZmVmaWxlLnYxLkdldENhcHR1cmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0Q2FwdHVyZVJlc3BvbnNlElMKDExpc3RDYXB0dXJlcxIgLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZXNSZXNwb25zZRJVCgxXYXRjaENhcHR1cmUSIC5zYWZlZmlsZS52MS5XYXRjaENhcHR1cmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hDYXB0dXJlUmVzcG9uc2UwARJWCg1DYW5jZWxDYXB0dXJlEiEuc2FmZWZpbGUudjEuQ2FuY2VsQ2FwdHVyZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxDYXB0dXJlUmVzcG9uc2USTAoJR2V0U3RhdHVzEh0uc2FmZWZpbGUudjEuR2V0U3RhdHVzUmVxdWVzdBoeLnNhZmVmaWxlLnYxLkdldFN0YXR1c1Jlc3BvbnNlMAESZQoSU2V0Q2FwdHVyZVNjaGVkdWxlEiYuc2FmZWZpbGUudjEuU2V0Q2FwdHVyZVNjaGVkdWxlUmVxdWVzdBonLnNhZmVmaWxlLnYxLlNldENhcHR1cmVTY2hlZHVsZVJlc3BvbnNlEm4KFURlbGV0ZUNhcHR1cmVTY2hlZHVsZRIpLnNhZmVmaWxlLnYxLkRlbGV0ZUNhcHR1cmVTY2hlZHVsZVJlcXVlc3QaKi5zYWZlZmlsZS52MS5EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRJrChRMaXN0Q2FwdHVyZVNjaGVkdWxlcxIoLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVxdWVzdBopLnNhZmVmaWxlLnYxLkxpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USVgoNQ2hlY2tFeGNsdWRlcxIhLnNhZmVmaWxlLnYxLkNoZWNrRXhjbHVkZXNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiFzYWZlZmlsZS92MS9jYXB0dXJlX3NlcnZpY2UucHJvdG8SC3NhZmVmaWxlLnYxIsUBChNTdGFydENhcHR1cmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSEgoKcmVxdWVzdF9pZBgEIAEoCRI8CgZsYWJlbHMYBSADKAsyLC5zYWZlZmlsZS52MS5TdGFydENhcHR1cmVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiPQoUU3RhcnRDYXB0dXJlUmVzcG9uc2USJQoHY2FwdHVyZRgBIAEoCzIULnNhZmVmaWxlLnYxLkNhcHR1cmUi2QMKD0NhcHR1cmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLkNhcHR1cmVTdGF0ZRIQCghjb3VudGluZxgCIAEoCBIYChBlbnRyaWVzX2V4YW1pbmVkGAMgASgDEhUKDWVudHJpZXNfdG90YWwYBCABKAMSFAoMZW50cmllc19kb25lGAUgASgDEhMKC2J5dGVzX3RvdGFsGAYgASgDEhIKCmJ5dGVzX2RvbmUYByABKAMSEwoLZW50cmllc19uZXcYCCABKAMSFwoPZW50cmllc19jaGFuZ2VkGAkgASgDEhcKD2VudHJpZXNfZGVsZXRlZBgKIAEoAxIWCg5lbnRyaWVzX2ZhaWxlZBgLIAEoAxIXCg9lbnRyaWVzX3NraXBwZWQYDCABKAMSJgoEcm9vbRgNIAEoCzIYLnNhZmVmaWxlLnYxLkNhcHR1cmVSb29tEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSIAoYbGltaXRlZF9ieV9vbGRlcl9yZXBsaWNhGCkgASgIEhAKCGNvbXBsZXRlGDIgASgIEiwKEGluY29tcGxldGVfZXJyb3IYMyABKAsyEi5nb29nbGUucnBjLlN0YXR1cyI3CgtDYXB0dXJlUm9vbRIUCgxuZWVkZWRfYnl0ZXMYASABKAMSEgoKZnJlZV9ieXRlcxgCIAEoAyJNCg5DYXB0dXJlUHJvYmxlbRIMCgRwYXRoGAEgASgJEgwKBG5hbWUYAiABKAwSDgoGcmVhc29uGAQgASgJEg8KB3NraXBwZWQYBSABKAgiqAMKB0NhcHR1cmUSEgoKY2FwdHVyZV9pZBgBIAEoCRIxCgdyZXF1ZXN0GAIgASgLMiAuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVxdWVzdBIuCghwcm9ncmVzcxgDIAEoCzIcLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ncmVzcxItCghwcm9ibGVtcxgEIAMoCzIbLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ibGVtEiEKBWVycm9yGAUgASgLMhIuZ29vZ2xlLnJwYy5TdGF0dXMSLwoLY3JlYXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCgtpbmNhcm5hdGlvbhgIIAEoCRIQCgh0cmFjZV9pZBgJIAEoCRIQCghpZGVudGl0eRgKIAEoCRIRCgl0YWtlb3ZlcnMYCyABKAUSEQoJc2NoZWR1bGVkGAwgASgIEhYKDnVuc3RlYWR5X3BhdGhzGCggAygJIicKEUdldENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiOwoSR2V0Q2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImEKE0xpc3RDYXB0dXJlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RDYXB0dXJlc1Jlc3BvbnNlEiYKCGNhcHR1cmVzGAEgAygLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiKQoTV2F0Y2hDYXB0dXJlUmVxdWVzdBISCgpjYXB0dXJlX2lkGAEgASgJIj0KFFdhdGNoQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlIioKFENhbmNlbENhcHR1cmVSZXF1ZXN0EhIKCmNhcHR1cmVfaWQYASABKAkiPgoVQ2FuY2VsQ2FwdHVyZVJlc3BvbnNlEiUKB2NhcHR1cmUYASABKAsyFC5zYWZlZmlsZS52MS5DYXB0dXJlImQKEEdldFN0YXR1c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZXhjbHVkZRgDIAMoCRIMCgRmb2xkGAQgASgIEhMKC2VudHJpZXNfbWF4GAUgASgFIqUBCgtTdGF0dXNFbnRyeRIMCgRwYXRoGAEgASgJEiYKBXN0YXRlGAIgASgOMhcuc2FmZWZpbGUudjEuRW50cnlTdGF0ZRIjCgR0eXBlGAMgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSEgoKc2l6ZV9ieXRlcxgEIAEoAxIVCg1lbnRyaWVzX2JlbG93GAUgASgDEhAKCHVuc3RlYWR5GCggASgIIvQCCg1TdGF0dXNTdW1tYXJ5EhgKEGVudHJpZXNfZXhhbWluZWQYASABKAMSGwoTZW50cmllc191bnByb3RlY3RlZBgCIAEoAxIXCg9lbnRyaWVzX2NoYW5nZWQYAyABKAMSFwoPZW50cmllc19kZWxldGVkGAQgASgDEhYKDmVudHJpZXNfZmFpbGVkGAUgASgDEhcKD2VudHJpZXNfc2tpcHBlZBgGIAEoAxISCgpzaXplX2J5dGVzGAcgASgDEiYKBHJvb20YCCABKAsyGC5zYWZlZmlsZS52MS5DYXB0dXJlUm9vbRIMCgRnb25lGBQgASgIEhYKDnN0b3JlZF9leGNsdWRlGBUgAygJEhgKEGVudHJpZXNfdW5zdGVhZHkYKCABKAMSKwoKcHJvdGVjdGlvbhgeIAEoDjIXLnNhZmVmaWxlLnYxLlByb3RlY3Rpb24SEgoKYWxhcm1fb3BlbhgfIAEoCBIMCgRzYWZlGCAgASgIItYBChFHZXRTdGF0dXNSZXNwb25zZRIpCgVlbnRyeRgBIAEoCzIYLnNhZmVmaWxlLnYxLlN0YXR1c0VudHJ5SAASLgoHcHJvYmxlbRgCIAEoCzIbLnNhZmVmaWxlLnYxLkNhcHR1cmVQcm9ibGVtSAASLgoIcHJvZ3Jlc3MYAyABKAsyGi5zYWZlZmlsZS52MS5TdGF0dXNTdW1tYXJ5SAASLQoHc3VtbWFyeRgEIAEoCzIaLnNhZmVmaWxlLnYxLlN0YXR1c1N1bW1hcnlIAEIHCgVldmVudCL2AQoPQ2FwdHVyZVNjaGVkdWxlEgwKBHBhdGgYASABKAkSDwoHZXhjbHVkZRgCIAMoCRIrCghpbnRlcnZhbBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghpZGVudGl0eRgEIAEoCRIvCgt1cGRhdGVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoMbGFzdF9jYXB0dXJlGAYgASgLMhQuc2FmZWZpbGUudjEuQ2FwdHVyZRIoCgRrZWVwGAcgASgLMhouc2FmZWZpbGUudjEuUmVzdG9yZVBvaW50cyJdCg1SZXN0b3JlUG9pbnRzEgwKBGxhc3QYASABKAUSDgoGaG91cmx5GAIgASgFEg0KBWRhaWx5GAMgASgFEg4KBndlZWtseRgEIAEoBRIPCgdtb250aGx5GAUgASgFIqEBChlTZXRDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkSKwoIaW50ZXJ2YWwYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKAoEa2VlcBgFIAEoCzIaLnNhZmVmaWxlLnYxLlJlc3RvcmVQb2ludHMiTAoaU2V0Q2FwdHVyZVNjaGVkdWxlUmVzcG9uc2USLgoIc2NoZWR1bGUYASABKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlU2NoZWR1bGUiPAocRGVsZXRlQ2FwdHVyZVNjaGVkdWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCSIwCh1EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRIPCgdkZWxldGVkGAEgASgIIlsKG0xpc3RDYXB0dXJlU2NoZWR1bGVzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSGgoNY292ZXJhZ2VfcGF0aBgeIAEoCUgAiAEBQhAKDl9jb3ZlcmFnZV9wYXRoInwKHExpc3RDYXB0dXJlU2NoZWR1bGVzUmVzcG9uc2USLwoJc2NoZWR1bGVzGAEgAygLMhwuc2FmZWZpbGUudjEuQ2FwdHVyZVNjaGVkdWxlEisKCGNvdmVyYWdlGB4gASgLMhkuc2FmZWZpbGUudjEuUGF0aENvdmVyYWdlIkUKFENoZWNrRXhjbHVkZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2V4Y2x1ZGUYAyADKAkiKQoVQ2hlY2tFeGNsdWRlc1Jlc3BvbnNlEhAKCHdhcm5pbmdzGAEgAygJIjgKDFBhdGhDb3ZlcmFnZRIoCgV0cmVlcxgBIAMoCzIZLnNhZmVmaWxlLnYxLlRyZWVDb3ZlcmFnZSKqAgoMVHJlZUNvdmVyYWdlEgwKBHBhdGgYASABKAkSLgoIc2NoZWR1bGUYAiABKAsyHC5zYWZlZmlsZS52MS5DYXB0dXJlU2NoZWR1bGUSMAoMY2FwdHVyZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdwcm9ibGVtGAQgASgJEhsKE3Jlc3RvcmVfcG9pbnRfY291bnQYBSABKAUSPQoZb2xkZXN0X3Jlc3RvcmVfcG9pbnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASPQoZbmV3ZXN0X3Jlc3RvcmVfcG9pbnRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAqwAEKDENhcHR1cmVTdGF0ZRIdChlDQVBUVVJFX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVQ0FQVFVSRV9TVEFURV9SVU5OSU5HEAESGwoXQ0FQVFVSRV9TVEFURV9TVUNDRUVERUQQAhIiCh5DQVBUVVJFX1NUQVRFX1BBUlRJQUxMWV9GQUlMRUQQAxIYChRDQVBUVVJFX1NUQVRFX0ZBSUxFRBAEEhsKF0NBUFRVUkVfU1RBVEVfQ0FOQ0VMTEVEEAUqeAoKRW50cnlTdGF0ZRIbChdFTlRSWV9TVEFURV9VTlNQRUNJRklFRBAAEhsKF0VOVFJZX1NUQVRFX1VOUFJPVEVDVEVEEAESFwoTRU5UUllfU1RBVEVfQ0hBTkdFRBACEhcKE0VOVFJZX1NUQVRFX0RFTEVURUQQAyqfAQoKUHJvdGVjdGlvbhIaChZQUk9URUNUSU9OX1VOU1BFQ0lGSUVEEAASFwoTUFJPVEVDVElPTl9DT01QTEVURRABEhQKEFBST1RFQ1RJT05fRklMRVMQAhIWChJQUk9URUNUSU9OX1BFTkRJTkcQAxIZChVQUk9URUNUSU9OX0lOQ09NUExFVEUQBBITCg9QUk9URUNUSU9OX0dPTkUQBTKiBwoOQ2FwdHVyZVNlcnZpY2USUwoMU3RhcnRDYXB0dXJlEiAuc2FmZWZpbGUudjEuU3RhcnRDYXB0dXJlUmVxdWVzdBohLnNhZmVmaWxlLnYxLlN0YXJ0Q2FwdHVyZVJlc3BvbnNlEk0KCkdldENhcHR1cmUSHi5zYWZlZmlsZS52MS5HZXRDYXB0dXJlUmVxdWVzdBofLnNhZmVmaWxlLnYxLkdldENhcHR1cmVSZXNwb25zZRJTCgxMaXN0Q2FwdHVyZXMSIC5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZXNSZXF1ZXN0GiEuc2FmZWZpbGUudjEuTGlzdENhcHR1cmVzUmVzcG9uc2USVQoMV2F0Y2hDYXB0dXJlEiAuc2FmZWZpbGUudjEuV2F0Y2hDYXB0dXJlUmVxdWVzdBohLnNhZmVmaWxlLnYxLldhdGNoQ2FwdHVyZVJlc3BvbnNlMAESVgoNQ2FuY2VsQ2FwdHVyZRIhLnNhZmVmaWxlLnYxLkNhbmNlbENhcHR1cmVSZXF1ZXN0GiIuc2FmZWZpbGUudjEuQ2FuY2VsQ2FwdHVyZVJlc3BvbnNlEkwKCUdldFN0YXR1cxIdLnNhZmVmaWxlLnYxLkdldFN0YXR1c1JlcXVlc3QaHi5zYWZlZmlsZS52MS5HZXRTdGF0dXNSZXNwb25zZTABEmUKElNldENhcHR1cmVTY2hlZHVsZRImLnNhZmVmaWxlLnYxLlNldENhcHR1cmVTY2hlZHVsZVJlcXVlc3QaJy5zYWZlZmlsZS52MS5TZXRDYXB0dXJlU2NoZWR1bGVSZXNwb25zZRJuChVEZWxldGVDYXB0dXJlU2NoZWR1bGUSKS5zYWZlZmlsZS52MS5EZWxldGVDYXB0dXJlU2NoZWR1bGVSZXF1ZXN0Giouc2FmZWZpbGUudjEuRGVsZXRlQ2FwdHVyZVNjaGVkdWxlUmVzcG9uc2USawoUTGlzdENhcHR1cmVTY2hlZHVsZXMSKC5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZVNjaGVkdWxlc1JlcXVlc3QaKS5zYWZlZmlsZS52MS5MaXN0Q2FwdHVyZVNjaGVkdWxlc1Jlc3BvbnNlElYKDUNoZWNrRXhjbHVkZXMSIS5zYWZlZmlsZS52MS5DaGVja0V4Y2x1ZGVzUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkNoZWNrRXhjbHVkZXNSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * What to capture.
@@ -788,6 +788,27 @@ export type StatusSummary = Message<"safefile.v1.StatusSummary"> & {
    * @generated from field: int64 entries_unsteady = 40;
    */
   entriesUnsteady: bigint;
+
+  /**
+   * What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+   *
+   * @generated from field: safefile.v1.Protection protection = 30;
+   */
+  protection: Protection;
+
+  /**
+   * True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
+   *
+   * @generated from field: bool alarm_open = 31;
+   */
+  alarmOpen: boolean;
+
+  /**
+   * True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+   *
+   * @generated from field: bool safe = 32;
+   */
+  safe: boolean;
 };
 
 /**
@@ -1095,6 +1116,13 @@ export type ListCaptureSchedulesRequest = Message<"safefile.v1.ListCaptureSchedu
    * @generated from field: string volume = 1;
    */
   volume: string;
+
+  /**
+   * Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+   *
+   * @generated from field: optional string coverage_path = 30;
+   */
+  coveragePath?: string | undefined;
 };
 
 /**
@@ -1116,6 +1144,13 @@ export type ListCaptureSchedulesResponse = Message<"safefile.v1.ListCaptureSched
    * @generated from field: repeated safefile.v1.CaptureSchedule schedules = 1;
    */
   schedules: CaptureSchedule[];
+
+  /**
+   * Set with `coverage_path`.
+   *
+   * @generated from field: safefile.v1.PathCoverage coverage = 30;
+   */
+  coverage?: PathCoverage | undefined;
 };
 
 /**
@@ -1180,6 +1215,91 @@ export type CheckExcludesResponse = Message<"safefile.v1.CheckExcludesResponse">
  */
 export const CheckExcludesResponseSchema: GenMessage<CheckExcludesResponse> = /*@__PURE__*/
   messageDesc(file_safefile_v1_capture_service, 27);
+
+/**
+ * How captures and restore points cover a path, as far as the caller may know.
+ *
+ * @generated from message safefile.v1.PathCoverage
+ */
+export type PathCoverage = Message<"safefile.v1.PathCoverage"> & {
+  /**
+   * The scheduled trees at, above and below the path, the captured ones at and above it, and the topmost of the
+   * others. Those with a problem come first.
+   *
+   * @generated from field: repeated safefile.v1.TreeCoverage trees = 1;
+   */
+  trees: TreeCoverage[];
+};
+
+/**
+ * Describes the message safefile.v1.PathCoverage.
+ * Use `create(PathCoverageSchema)` to create a new message.
+ */
+export const PathCoverageSchema: GenMessage<PathCoverage> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 28);
+
+/**
+ * One tree that has a schedule, a capture or a snapshot.
+ *
+ * @generated from message safefile.v1.TreeCoverage
+ */
+export type TreeCoverage = Message<"safefile.v1.TreeCoverage"> & {
+  /**
+   * The tree. Empty is the whole volume.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * Its own schedule, if any, without `exclude` and `last_capture`.
+   *
+   * @generated from field: safefile.v1.CaptureSchedule schedule = 2;
+   */
+  schedule?: CaptureSchedule | undefined;
+
+  /**
+   * The end of its last complete capture. Unset when none is recorded.
+   *
+   * @generated from field: google.protobuf.Timestamp capture_time = 3;
+   */
+  captureTime?: Timestamp | undefined;
+
+  /**
+   * What is wrong with its captures, for people. Empty when nothing is.
+   *
+   * @generated from field: string problem = 4;
+   */
+  problem: string;
+
+  /**
+   * How many snapshots of schedules and callers have all of it.
+   *
+   * @generated from field: int32 restore_point_count = 5;
+   */
+  restorePointCount: number;
+
+  /**
+   * When the oldest of them was made.
+   *
+   * @generated from field: google.protobuf.Timestamp oldest_restore_point_time = 6;
+   */
+  oldestRestorePointTime?: Timestamp | undefined;
+
+  /**
+   * When the newest of them was made.
+   *
+   * @generated from field: google.protobuf.Timestamp newest_restore_point_time = 7;
+   */
+  newestRestorePointTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message safefile.v1.TreeCoverage.
+ * Use `create(TreeCoverageSchema)` to create a new message.
+ */
+export const TreeCoverageSchema: GenMessage<TreeCoverage> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_capture_service, 29);
 
 /**
  * How far a capture has come.
@@ -1276,6 +1396,61 @@ export enum EntryState {
  */
 export const EntryStateSchema: GenEnum<EntryState> = /*@__PURE__*/
   enumDesc(file_safefile_v1_capture_service, 1);
+
+/**
+ * How much of a live tree its history has.
+ *
+ * @generated from enum safefile.v1.Protection
+ */
+export enum Protection {
+  /**
+   * The replica does not tell.
+   *
+   * @generated from enum value: PROTECTION_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * No entry differs from its history.
+   *
+   * @generated from enum value: PROTECTION_COMPLETE = 1;
+   */
+  COMPLETE = 1,
+
+  /**
+   * No file differs. Some directories have no revision of their mode and owner.
+   *
+   * @generated from enum value: PROTECTION_FILES = 2;
+   */
+  FILES = 2,
+
+  /**
+   * A schedule will capture all that differs, and less than a fifth of the entries are changed or deleted.
+   *
+   * @generated from enum value: PROTECTION_PENDING = 3;
+   */
+  PENDING = 3,
+
+  /**
+   * More differs, no schedule covers it, or no capture can store it.
+   *
+   * @generated from enum value: PROTECTION_INCOMPLETE = 4;
+   */
+  INCOMPLETE = 4,
+
+  /**
+   * Nothing is at the path.
+   *
+   * @generated from enum value: PROTECTION_GONE = 5;
+   */
+  GONE = 5,
+}
+
+/**
+ * Describes the enum safefile.v1.Protection.
+ */
+export const ProtectionSchema: GenEnum<Protection> = /*@__PURE__*/
+  enumDesc(file_safefile_v1_capture_service, 2);
 
 /**
  * A capture gives every file, link and directory of a tree a revision where the live state is not the newest one, and

@@ -1,22 +1,16 @@
 import { posix } from "node:path";
-import { type FileInfo, FileType, isReason, type Revision, type TreeStep } from "@safefile/client";
-import { bytesOfSpelling, spelled } from "#services/model/spelling.js";
-import { baseName, type CommandContext } from "../command-context.js";
-import { CliError } from "../failure.js";
+import { type FileInfo, FileType, type Revision } from "../gen/safefile/v1/common_pb.js";
+import { releaseNote, releaseOf, releaseTarget } from "../paths/release-link.js";
+import { bytesOfSpelling } from "../paths/spelling.js";
+import { isReason } from "../safefile-error.js";
+import type { TreeStep } from "../tree-steps.js";
+import type { SyncContext } from "./context.js";
+import { SyncError } from "./sync-error.js";
 import { unlessNotFound } from "./target-tree.js";
 
 const NUMBERED = /^([1-9]\d{0,14})(\.json|\.new)?$/;
 /** So many revisions of the link are searched for the release that it has left. */
 const REVISIONS_MAX = 100;
-
-/** The number of the release that a link at `path` leads to, whether that is there or not. */
-export function releaseOf(path: string, link: Pick<FileInfo, "linkTarget"> | undefined): number | undefined {
-  const [directory, name = "", ...more] = posix.join(spelled(link?.linkTarget ?? ""), ".").split("/");
-  const [, digits, ending] = NUMBERED.exec(name) ?? [];
-  return directory === `${baseName(path)}.releases` && digits && !ending && more.length === 0
-    ? Number(digits)
-    : undefined;
-}
 
 /**
  * The releases of a path. The path is a link to `PATH.releases/N`. A release is built together with its mark, `N.new`. The
@@ -34,7 +28,7 @@ export class Releases {
   next = 1;
 
   private constructor(
-    private readonly context: CommandContext,
+    private readonly context: SyncContext,
     readonly path: string,
     /** What is at the path. */
     readonly found: FileInfo | undefined,
@@ -42,14 +36,14 @@ export class Releases {
     this.directory = `${path}.releases`;
   }
 
-  static async read(context: CommandContext, path: string): Promise<Releases> {
+  static async read(context: SyncContext, path: string): Promise<Releases> {
     const { client, signal } = context;
     // The link comes first. Each switch holds only while it is still the same.
     const releases = new Releases(context, path, await client.stat(path, { signal }).catch(unlessNotFound));
     const [directories, marked] = [new Map<number, FileInfo>(), new Set<number>()];
     try {
       for await (const entry of client.list(releases.directory, { signal })) {
-        const [, digits, ending] = NUMBERED.exec(baseName(entry.path)) ?? [];
+        const [, digits, ending] = NUMBERED.exec(posix.basename(entry.path)) ?? [];
         if (!digits) continue;
         const number = Number(digits);
         releases.next = Math.max(releases.next, number + 1);
@@ -68,7 +62,7 @@ export class Releases {
 
   /** The release that the link leads to. */
   get current(): number | undefined {
-    const number = releaseOf(this.path, this.found);
+    const number = releaseOf(this.path, this.found?.linkTarget);
     return number && this.trees.has(number) ? number : undefined;
   }
 
@@ -79,7 +73,7 @@ export class Releases {
     let left = REVISIONS_MAX;
     try {
       for await (const revision of client.revisions(this.path, { signal })) {
-        const number = releaseOf(this.path, revision);
+        const number = releaseOf(this.path, revision.linkTarget);
         if (number && this.trees.has(number)) return number;
         if (--left === 0) break;
       }
@@ -109,7 +103,7 @@ export class Releases {
       const { previous } = JSON.parse(Buffer.from(bytes).toString());
       return previous < number && this.trees.has(previous) ? previous : undefined;
     } catch {
-      throw new CliError(`${note.path} is damaged. Roll it back, or delete it.`);
+      throw new SyncError("note-damaged", `${note.path} is damaged.`, "Roll it back, or delete it.");
     }
   }
 
@@ -138,7 +132,7 @@ export class Releases {
   }
 
   noteStep(number: number, previous: number | undefined): TreeStep {
-    const data = Buffer.from(`${JSON.stringify({ previous: previous ?? null })}\n`);
+    const data = Buffer.from(releaseNote(previous));
     return { action: "write", path: `${this.pathOf(number)}.json`, data, ifRevision: 0 };
   }
 
@@ -159,7 +153,7 @@ export class Releases {
   }
 
   private targetOf(number: number): Uint8Array {
-    return bytesOfSpelling(`${baseName(this.directory)}/${number}`);
+    return bytesOfSpelling(releaseTarget(this.path, number));
   }
 }
 
