@@ -36,10 +36,19 @@ async function main(): Promise<void> {
     throw new StartError(`The volume ${volume} must not hold ${state}: name another with SAFEFILE_VOLUME_ROOT.`);
   await mkdir(volume, { recursive: true });
   await mkdir(state, { recursive: true });
-  const runFile = await RunFile.take(path.join(state, "run.json"), volume, "make run");
+  const notices = process.stdout;
+  const runFile = await RunFile.take(path.join(state, "run.json"), volume, { command: "make run", notices });
   await checkListen(config.listen, "SAFEFILE_LISTEN=127.0.0.1:7421 make run");
   const redisProgram = findRedis(process.env);
-  await supervise({ config, volume, state, runFile, redisProgram, invitation: (at) => invitation(at, volume) });
+  await supervise({
+    config,
+    volume,
+    state,
+    runFile,
+    redisProgram,
+    notices,
+    invitation: ({ address }) => invitation(address, volume),
+  });
 }
 
 await main().catch((error: unknown) => stopWith(error, EXIT_FAILED));

@@ -14,23 +14,34 @@ import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
-import { supervise } from "./supervisor.js";
+import { type Run, supervise } from "./supervisor.js";
 
 /** For how many heartbeats a replica is watched. */
 const BEATS = 2;
+const SEVERAL_REPLICAS = `Several replicas need a shared Redis. End that server, and start each replica with:
+  safefile-server DIR --redis redis://HOST:6379 --listen HOST:PORT
+For development, one command starts them all: safefile-server dev DIR --replicas 2`;
 
 /**
  * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container needs
  * no second directory, and a restored volume never meets the index of a later one.
  */
-export async function serveEmbedded(config: Config): Promise<void> {
+export async function serveEmbedded(
+  config: Config,
+  options: Partial<Pick<Run, "dev" | "notices" | "invitation">> = {},
+): Promise<void> {
   const volume = path.resolve(config.volumeRoot);
+  const {
+    dev,
+    notices = process.stdout,
+    invitation = ({ address }) => `Safefile is ready at ${address}. Its volume is ${volume}.`,
+  } = options;
   const state = path.join(volume, ".safefile/server");
   const redisProgram = findRedis(process.env);
   const checkAddresses = () => checkListen(config.listen, "--listen 127.0.0.1:7430");
   // A refused start leaves a new directory as it was. On a used one, the replica of a killed server may hold the port.
   if (!existsSync(state)) await checkAddresses();
-  const runFile = await takeVolume(config, volume, state).catch((error: Error) => {
+  const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
     if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume)}`);
     if ([VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
@@ -42,12 +53,11 @@ export async function serveEmbedded(config: Config): Promise<void> {
     );
   });
   await checkAddresses();
-  const invitation = (address: string) => `Safefile is ready at ${address}. Its volume is ${volume}.`;
-  await supervise({ config, volume, state, runFile, redisProgram, invitation });
+  await supervise({ config, volume, state, runFile, redisProgram, dev, notices, invitation });
 }
 
 /** Replicas with different Redis servers would share neither leases nor the index, so this one must be alone. */
-async function takeVolume(config: Config, root: string, state: string): Promise<RunFile> {
+async function takeVolume(config: Config, root: string, state: string, notices: Run["notices"]): Promise<RunFile> {
   await assertNotLost(config);
   // A failed flush also rejects its call, and nothing is acknowledged here.
   const volume = await PosixVolume.open(root, config.volumeKind, () => undefined);
@@ -57,7 +67,8 @@ async function takeVolume(config: Config, root: string, state: string): Promise<
     await succeeded(reserved.makeDirectory(volume.control("server")), ["EEXIST"]);
     await succeeded(reserved.createWith(volume.control("server/run.json"), "{}", false), ["EEXIST"]);
   });
-  const runFile = await RunFile.take(path.join(state, "run.json"), root, "safefile-server");
+  const launcher = { command: "safefile-server", advice: SEVERAL_REPLICAS, notices };
+  const runFile = await RunFile.take(path.join(state, "run.json"), root, launcher);
   const other = await livingReplica(volume, BEATS * config.heartbeatMs);
   await volume.close();
   if (!other) return runFile;

@@ -1,5 +1,5 @@
 /** The command `safefile-server`. Its arguments become variables, which the replica reads with its other settings. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
@@ -8,6 +8,7 @@ import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
 import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import type { DevOptions } from "./dev.js";
 import { StartError } from "./start-error.js";
 
 interface Options {
@@ -43,12 +44,16 @@ function readSettings(directory: string | undefined, options: Options): Config {
 
 function settings(directory: string | undefined, options: Options): Config {
   const config = readSettings(directory, options);
-  // It is not made here: a mistyped name or a missing mount would become an empty volume.
-  if (!existsSync(config.volumeRoot))
-    throw new StartError(
-      `${JSON.stringify(config.volumeRoot)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
-    );
+  assertExists(config.volumeRoot);
   return config;
+}
+
+/** The directory is not made here: a mistyped name or a missing mount would become an empty volume. */
+function assertExists(directory: string): void {
+  if (existsSync(directory)) return;
+  throw new StartError(
+    `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
+  );
 }
 
 /** Replaces this process, so that the replica itself gets the signals and gives the exit code. */
@@ -65,13 +70,58 @@ export const program: Command = new Command("safefile-server")
   .addHelpText("after", "\nArguments win over SAFEFILE_* variables, and those over the file. SIGTERM drains.")
   .configureHelp({ showGlobalOptions: true })
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
-  .action(async (directory: string | undefined, options: Options) => {
-    const config = settings(directory, options);
-    Object.assign(env, nodeVariables(config));
-    if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
-    const { serveEmbedded } = await import("./embedded.js");
-    await serveEmbedded(config);
+  .action(serve);
+
+async function serve(directory: string | undefined, options: Options): Promise<void> {
+  const config = settings(directory, options);
+  Object.assign(env, nodeVariables(config));
+  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+  const { serveEmbedded } = await import("./embedded.js");
+  await serveEmbedded(config);
+}
+
+program
+  .command("dev")
+  .description("start a cluster for development and tests: replicas, their Redis and the console, on free ports")
+  .argument("[DIR]", "the volume, which must exist and is kept (default: a temporary one, removed at the end)", exact)
+  .option("--replicas <N>", "how many replicas, from 1 to 9 (default: 3)", replicaCount)
+  .option("--json", "print one line of JSON when all are ready: addresses, pids, console, volume")
+  .option("--until-stdin-closes", "end when stdin closes, as a pipe does when the program at its other end dies")
+  .addHelpText(
+    "after",
+    "\nHere --listen is the first replica's address, and --redis and --config are refused." +
+      "\nSettings come from SAFEFILE_* variables only. A replica that is killed or drained starts again." +
+      "\nTo serve a directory named dev: safefile-server ./dev",
+  )
+  .action(async (directory: string | undefined, own: DevOptions) => {
+    const options = program.opts<Options>();
+    if (directory === undefined && Object.keys(own).length === 0 && isDevDirectory(options))
+      return await serve("dev", options);
+    if (options.redis) throw new StartError("dev starts a Redis of its own. Leave out --redis.");
+    if (options.config) throw new StartError("dev reads no file of settings. Use SAFEFILE_* variables, not --config.");
+    if (directory !== undefined) assertExists(directory);
+    const { serveDev } = await import("./dev.js");
+    await serveDev(directory, { ...own, listen: options.listen });
   });
+
+function replicaCount(value: string): number {
+  if (/^[1-9]$/.test(value)) return Number(value);
+  throw new InvalidArgumentError("It must be a number from 1 to 9.");
+}
+
+/**
+ * Up to 0.4.0 the word `dev` named a directory. Such a command line must never get a temporary volume in its place,
+ * and a project's unrelated ./dev must not become a volume.
+ */
+function isDevDirectory(options: Options): boolean {
+  const advice = "Write `safefile-server ./dev` for the directory, or add `--replicas 3` for a development cluster.";
+  if (existsSync("dev/.safefile") || Object.keys(options).length > 0) {
+    process.stderr.write(`Here "dev" means the directory ./dev. ${advice}\n`);
+    return true;
+  }
+  if (!existsSync("dev") || !statSync("dev").isDirectory()) return false;
+  throw new StartError(`"dev" is both a command and a directory here, so nothing was started. ${advice}`);
+}
 
 program
   .command("recover")

@@ -13,6 +13,15 @@ const LOCK_EX = 2;
 const LOCK_NB = 4;
 const flock = koffi.load("libc.so.6").func("int flock(int fd, int operation)");
 
+/** How the messages about a run file reach the user. */
+interface Launcher {
+  /** How the user starts a run. */
+  readonly command: string;
+  /** A further line for the user whose second run is refused. */
+  readonly advice?: string;
+  readonly notices: NodeJS.WritableStream;
+}
+
 /** Identifies a process even after its number was given to another one. */
 interface ProcessName {
   readonly pid: number;
@@ -48,23 +57,24 @@ export class RunFile {
     this.#scope = `${bootId} ${readlinkSync("/proc/self/ns/pid")} ${dev}:${ino}`;
   }
 
-  /** Throws StartError while another run holds the file. `command` is how the user starts a run. */
-  static async take(file: string, volume: string, command: string): Promise<RunFile> {
+  /** Throws StartError while another run holds the file. */
+  static async take(file: string, volume: string, launcher: Launcher): Promise<RunFile> {
+    const { command, advice } = launcher;
     const fd = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
     const errno = flock(fd, LOCK_EX | LOCK_NB) === 0 ? 0 : koffi.errno();
     const taken = new RunFile(fd);
     const fields = jsonFields(readFileSync(fd, "utf8"));
     const holder = fields.scope === taken.#scope ? (fields as { pid: number; children: ProcessName[] }) : undefined;
-    if (errno === os.errno.EWOULDBLOCK)
-      throw new StartError(
-        holder
-          ? `Another \`${command}\` (process ${holder.pid}) serves ${volume}. Use that one, or end it with: kill ${holder.pid}`
-          : `Another \`${command}\` serves ${volume}, perhaps in another container or on another host. Use that one, or end it.`,
-      );
+    if (errno === os.errno.EWOULDBLOCK) {
+      const refusal = holder
+        ? `(process ${holder.pid}) serves ${volume}. Use that one, or end it with: kill ${holder.pid}`
+        : `serves ${volume}, perhaps in another container or on another host. Use that one, or end it.`;
+      throw new StartError(`Another \`${command}\` ${refusal}${advice ? `\n${advice}` : ""}`);
+    }
     if (errno !== 0)
       throw new StartError(`${file} cannot be locked (${getSystemErrorName(-errno)}): its file system needs flock.`);
     // The last one first: that is the replica, which needs Redis to stop in good order.
-    for (const child of holder?.children.toReversed() ?? []) await endOrphan(child, command);
+    for (const child of holder?.children.toReversed() ?? []) await endOrphan(child, launcher);
     taken.#write();
     return taken;
   }
@@ -93,9 +103,9 @@ export class RunFile {
   }
 }
 
-async function endOrphan(child: ProcessName, command: string): Promise<void> {
+async function endOrphan(child: ProcessName, { command, notices }: Launcher): Promise<void> {
   if (!isAlive(child)) return;
-  process.stdout.write(`Ending process ${child.pid}, which an earlier \`${command}\` left behind.\n`);
+  notices.write(`Ending process ${child.pid}, which an earlier \`${command}\` left behind.\n`);
   process.kill(child.pid, "SIGTERM");
   for (const untilMs = performance.now() + ORPHAN_STOP_MS_MAX; isAlive(child); await sleep(50))
     if (performance.now() > untilMs) process.kill(child.pid, "SIGKILL");

@@ -16,7 +16,7 @@ import { tryPort } from "./port.js";
 import type { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 
-/** After more restarts within the window, another one will not help either. */
+/** After more restarts per replica within the window, another one will not help either. */
 const RESTARTS_MAX = 5;
 const RESTARTS_WINDOW_MS = 60_000;
 /** Another process may take the free port before Redis does. */
@@ -33,7 +33,34 @@ const REDIS_DAMAGED = /reading the (append only|AOF)|AOF (manifest|file)|append 
 const REDIS_FULL = /No space left on device|[Qq]uota exceeded|Short write while writing to the AOF/;
 const LEVELS = { silent: 100, fatal: 60, error: 50, warn: 40, info: 30, debug: 20 } as const;
 
-/** One replica with a Redis of its own. */
+/** A replica that serves. */
+export interface ReadyReplica {
+  /** The first of its addresses. */
+  readonly address: string;
+  readonly pid: number;
+  readonly consoleUrl: string | undefined;
+}
+
+/** What `safefile-server dev` adds to a run. Its replicas also start again after a drain. */
+export interface DevCluster {
+  /** For each replica, the variables in which it differs from this process. */
+  readonly replicas: readonly NodeJS.ProcessEnv[];
+  /** Ends the run, as a signal does. */
+  readonly until: Promise<unknown> | undefined;
+  onSpawned(child: ChildProcess): void;
+}
+
+/** A replica across its restarts. */
+interface Supervised {
+  readonly name: string;
+  readonly variables: NodeJS.ProcessEnv;
+  child?: ChildProcess;
+  /** Set when it is first ready. */
+  listen?: string;
+  consoleUrl?: string;
+}
+
+/** One replica, or those of a development cluster, with a Redis of their own. */
 export interface Run {
   readonly config: Config;
   readonly volume: string;
@@ -41,50 +68,58 @@ export interface Run {
   readonly state: string;
   readonly runFile: RunFile;
   readonly redisProgram: string;
-  /** What to print when the replica is ready. */
-  invitation(address: string): string;
+  readonly dev?: DevCluster | undefined;
+  /** Where notices go. */
+  readonly notices: NodeJS.WritableStream;
+  /** What to print on stdout when all replicas are ready. */
+  invitation(first: ReadyReplica, all: readonly ReadyReplica[]): string;
 }
 
-/** Keeps Redis and the replica running until a signal comes or the replica ends for good. Then ends this process. */
+/** Keeps Redis and the replicas running until a signal comes or a replica ends for good. Then ends this process. */
 export async function supervise(run: Run): Promise<void> {
   let leaving = false;
   const leave = (code: number, reason: string): void => {
     if (leaving) return;
     leaving = true;
-    (code === 0 ? process.stdout : process.stderr).write(`${reason}\n`);
+    (code === 0 ? run.notices : process.stderr).write(`${reason}\n`);
     void supervisor.stop().then((inOrder) => process.exit(code === 0 && !inOrder ? EXIT_CUT_OFF : code));
   };
   const supervisor = new Supervisor(run, leave);
   process.on("exit", () => supervisor.killNow());
   // A closed terminal or pipe must not cut the drain short.
   for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined);
+  void run.dev?.until?.then(() => leave(0, "Stopping."));
+  let signals = 0;
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
     process.on(signal, () => {
       // A second signal means that the user does not want to wait.
-      if (leaving) supervisor.killNow();
+      if (++signals > 1) supervisor.killNow();
       leave(0, "Stopping.");
     });
   await supervisor.start().catch((error: Error) => leave(EXIT_FAILED, error.message));
 }
 
-/** Starts Redis and the replica, restarts them when they end, and stops them. */
+/** Starts Redis and the replicas, restarts them when they end, and stops them. */
 class Supervisor {
   /** Other users of this host can reach the port of Redis, and Redis can write files. */
   readonly #password = randomBytes(32).toString("hex");
   #stopping = false;
   #redis: ChildProcess | undefined;
-  #replica: ChildProcess | undefined;
+  readonly #replicas: readonly Supervised[];
   #redisPort = 0;
   /** Whether Redis runs without files, because the volume was full. */
   #isInMemory = false;
   #hasRenewedFiles = false;
-  #address: string | undefined;
   #restartsMs: number[] = [];
 
   constructor(
     private readonly run: Run,
     private readonly leave: (code: number, reason: string) => void,
-  ) {}
+  ) {
+    this.#replicas = run.dev?.replicas.map((variables, at) => ({ name: `Replica ${at + 1}`, variables })) ?? [
+      { name: "The replica", variables: {} },
+    ];
+  }
 
   async start(): Promise<void> {
     await mkdir(path.join(this.run.state, "redis"), { recursive: true, mode: 0o700 }).catch((error: unknown) => {
@@ -97,21 +132,27 @@ class Supervisor {
         if (attempt >= REDIS_STARTS_MAX) throw error;
       });
     }
-    await this.#startReplica();
+    for (const replica of this.#replicas) await this.#startReplica(replica);
   }
 
-  /** Stops the replica first, because it writes to Redis until it has ended. Returns whether it ended in order. */
+  /** Stops the replicas first, because they write to Redis until they end. Returns whether they ended in order. */
   async stop(): Promise<boolean> {
     this.#stopping = true;
-    await end(this.#replica, this.run.config.drainMs * 2 + this.run.config.drainGraceMs + REPLICA_STOP_MS_MORE);
+    const msMax = this.run.config.drainMs * 2 + this.run.config.drainGraceMs + REPLICA_STOP_MS_MORE;
+    await Promise.all(this.#replicas.map(({ child }) => end(child, msMax)));
     await end(this.#redis, REDIS_STOP_MS_MAX);
     this.run.runFile.release();
-    return this.#address === undefined || this.#replica?.exitCode === 0;
+    return this.#replicas.every(({ listen, child }) => listen === undefined || child?.exitCode === 0);
   }
 
   killNow(): void {
-    this.#replica?.kill("SIGKILL");
+    for (const { child } of this.#replicas) child?.kill("SIGKILL");
     this.#redis?.kill("SIGKILL");
+  }
+
+  #register(child: ChildProcess): void {
+    this.run.dev?.onSpawned(child);
+    this.run.runFile.add(child);
   }
 
   async #startRedis(): Promise<void> {
@@ -140,7 +181,7 @@ class Supervisor {
     // A Redis that ends before it reads this is reported below.
     child.stdin.on("error", () => undefined).end(`requirepass ${this.#password}\n`);
     this.#redis = child;
-    this.run.runFile.add(child);
+    this.#register(child);
     let output = "";
     const ready = new Promise<"ready">((resolve) => {
       const keep = (chunk: Buffer) => {
@@ -170,7 +211,7 @@ class Supervisor {
     if (child.pid !== undefined && (await foundNoRoom)) return await again();
     if (child.pid !== undefined && !this.#hasRenewedFiles && REDIS_DAMAGED.test(output)) {
       this.#hasRenewedFiles = true;
-      say("The files of Redis are damaged. It starts without them, and the index is rebuilt from the volume.");
+      this.#say("The files of Redis are damaged. It starts without them, and the index is rebuilt from the volume.");
       await this.#removeFiles();
       return await this.#startRedis();
     }
@@ -183,7 +224,7 @@ class Supervisor {
   /** Reads and deletes need Redis, and all that it holds comes back from the volume (I8, I20). */
   async #giveUpFiles(): Promise<void> {
     this.#isInMemory = true;
-    say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");
+    this.#say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");
     // A later start must not load what is out of date by then.
     await this.#removeFiles();
   }
@@ -199,17 +240,17 @@ class Supervisor {
     if (this.#stopping) return;
     const nowMs = performance.now();
     this.#restartsMs = this.#restartsMs.filter((atMs) => nowMs - atMs < RESTARTS_WINDOW_MS);
-    if (this.#restartsMs.push(nowMs) > RESTARTS_MAX) {
+    if (this.#restartsMs.push(nowMs) > RESTARTS_MAX * this.#replicas.length) {
       this.leave(EXIT_FAILED, `${what} ended again and again.`);
       return;
     }
-    say(`${what} ended; starting it again.`);
+    this.#say(`${what} ended; starting it again.`);
     start().catch((error: Error) => this.leave(EXIT_FAILED, error.message));
   }
 
-  async #startReplica(): Promise<void> {
+  async #startReplica(replica: Supervised): Promise<void> {
     if (this.#stopping) return;
-    const { config } = this.run;
+    const { config, dev } = this.run;
     const url = `redis://:${this.#password}@127.0.0.1:${this.#redisPort}`;
     const child = spawn(process.execPath, [...NODE_ARGUMENTS, REPLICA_MAIN], {
       // In its own process group: `stop` sends the signal, and a second one would end the replica at once.
@@ -218,42 +259,62 @@ class Supervisor {
       env: {
         ...process.env,
         ...nodeVariables(config),
+        ...replica.variables,
         SAFEFILE_VOLUME_ROOT: this.run.volume,
         SAFEFILE_REDIS_URLS: url,
         SAFEFILE_INDEX_URL: url,
         // The line "ready" has level info, so the replica always has to log that. `#logged` decides what to show.
         SAFEFILE_LOG_LEVEL: config.logLevel === "debug" ? "debug" : "info",
-        // A restarted replica keeps its port, because clients know it.
-        ...(this.#address === undefined ? {} : { SAFEFILE_LISTEN: this.#address }),
+        // A restarted replica keeps its ports, because clients know them.
+        ...(replica.listen && { SAFEFILE_LISTEN: replica.listen }),
+        ...(replica.consoleUrl &&
+          config.consoleListen?.endsWith(":0") && {
+            SAFEFILE_CONSOLE_LISTEN: config.consoleListen.replace(/0$/, new URL(replica.consoleUrl).port),
+          }),
       },
     });
-    this.#replica = child;
-    this.run.runFile.add(child);
-    const lines = createInterface({ input: child.stdout! }).on("line", (line) => this.#logged(line));
+    replica.child = child;
+    this.#register(child);
+    const lines = createInterface({ input: child.stdout! }).on("line", (line) => this.#logged(replica, line));
     // The last line says why the replica ended.
     void Promise.all([ended(child), once(lines, "close")]).then(([exit]) => {
-      if (child.exitCode === EXIT_LEFT || child.signalCode !== null)
-        this.#again("The replica", () => this.#startReplica());
-      else if (!this.#stopping) this.leave(child.exitCode ?? EXIT_FAILED, `The replica ended with ${exit}.`);
+      const isDrained = child.exitCode === 0 || child.exitCode === EXIT_CUT_OFF;
+      if (child.exitCode === EXIT_LEFT || child.signalCode !== null || (dev && isDrained))
+        this.#again(replica.name, () => this.#startReplica(replica));
+      else if (!this.#stopping) this.leave(child.exitCode ?? EXIT_FAILED, `${replica.name} ended with ${exit}.`);
     });
   }
 
-  #logged(line: string): void {
-    const { level, time, msg, pid, hostname, ...rest } = jsonFields(line);
-    if (typeof level !== "number") {
-      process.stdout.write(`${line}\n`);
+  #ready(replica: Supervised, addresses: string): void {
+    if (replica.listen !== undefined) {
+      this.#say(this.run.dev ? `${replica.name} is ready again, as process ${replica.child?.pid}.` : "Ready again.");
       return;
     }
-    if (msg === "ready" && typeof rest.address === "string") {
-      say(this.#address === undefined ? this.run.invitation(rest.address.split(",")[0] ?? "") : "Ready again.");
-      this.#address = rest.address;
-    } else if (rest.unprotected === true) say(String(msg));
+    replica.listen = addresses;
+    const all = this.#replicas.flatMap(({ listen, child, consoleUrl }) =>
+      listen === undefined ? [] : { address: listen.split(",")[0]!, pid: child!.pid!, consoleUrl },
+    );
+    if (all.length === this.#replicas.length) process.stdout.write(`${this.run.invitation(all[0]!, all)}\n`);
+  }
+
+  #logged(replica: Supervised, line: string): void {
+    const { level, time, msg, pid, hostname, ...rest } = jsonFields(line);
+    if (typeof level !== "number") {
+      this.#say(line);
+      return;
+    }
+    if (msg === "the console listens") replica.consoleUrl = String(rest.url);
+    if (msg === "ready" && typeof rest.address === "string") this.#ready(replica, rest.address);
+    else if (rest.unprotected === true && !this.run.dev) this.#say(String(msg));
     else if (level >= LEVELS[this.run.config.logLevel]) {
       const facts = Object.entries(rest).map(([key, value]) => ` ${key}=${JSON.stringify(value)}`);
+      if (this.run.dev) facts.push(` (${replica.name})`);
       const name = Object.entries(LEVELS).find((each) => each[1] <= level)?.[0];
       process.stderr.write(`${new Date(Number(time)).toISOString()} ${name} ${String(msg)}${facts.join("")}\n`);
     }
   }
-}
 
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
+  #say(text: string): void {
+    this.run.notices.write(`${text}\n`);
+  }
+}

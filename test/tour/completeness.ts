@@ -9,6 +9,8 @@ import type { Chapter } from "./visit.js";
 
 /** These write the files of a set-up and touch no volume. */
 const SETUP_COMMANDS = ["init", "add-replica", "renew"];
+/** This starts a cluster of its own, with the replicas that the tour checks. test/dev runs it. */
+const DEV = "dev";
 /** This needs Go and FUSE, and makes only calls that other commands make. test/mount runs it. */
 const MOUNT = "mount";
 /** Only their callers end these, so they never end with OK. The chapters judge what they have sent. */
@@ -49,7 +51,9 @@ export const completeness: Chapter = {
   "every command has done its work": async ({ stage, server }) => {
     const listed = (await server("--help")).stdout.split("Commands:")[1]?.match(/(?<=^ {2})[a-z][a-z-]+/gm) ?? [];
     assert.notDeepEqual(listed, []);
-    const ofServer = listed.filter((name) => !SETUP_COMMANDS.includes(name)).map((name) => `safefile-server ${name}`);
+    const ofServer = listed
+      .filter((name) => name !== DEV && !SETUP_COMMANDS.includes(name))
+      .map((name) => `safefile-server ${name}`);
     const missing = [...COMMANDS, ...ofServer].filter((name) => name !== MOUNT && !stage.commandsRun.has(name));
     assert.ok(missing.length === 0, `No chapter of the tour has run ${missing.join(", ")}`);
   },
