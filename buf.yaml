@@ -3,6 +3,8 @@
 version: v2
 modules:
   - path: proto
+    # A link into the next module, so that protoc needs only `-I proto`.
+    excludes: [proto/google]
   - path: third_party/googleapis
 lint:
   use: [STANDARD, COMMENTS]

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Generates the stubs; pom.xml runs it. The protos have no options for any language, so copies get those for Java. -->
+<!-- Generates the stubs; pom.xml runs it. The protos have no options for Java, so copies get them. -->
 <project default="stubs">
   <property name="protos" location="${stubs.directory}/proto"/>
 
@@ -31,7 +31,7 @@
   <target name="stubs">
     <delete dir="${stubs.directory}"/>
     <copy todir="${protos}" encoding="UTF-8">
-      <fileset dir="${root.directory}/proto" includes="**/*.proto"/>
+      <fileset dir="${root.directory}/proto" includes="safefile/**/*.proto"/>
       <filterchain>
         <replaceregex pattern="^package (.*);" replace='\0 option java_package = "dev.\1"; option java_multiple_files = true;'/>
       </filterchain>
