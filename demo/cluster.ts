@@ -38,11 +38,12 @@ export class Cluster {
     return new Cluster(volume, mirrorUrl, redis, sink, a, b, cleanup);
   }
 
-  /** Starts replica B again as a new incarnation, which exports its traces. */
-  async startB(): Promise<void> {
+  /** Starts a replica again at its address, as a new incarnation. B then exports its traces. */
+  async startAgain(name: "a" | "b"): Promise<void> {
     const { volume, cleanup, redis, sink } = this;
-    const env = { ...SETTINGS, SAFEFILE_MIRROR_URL: this.mirrorUrl, ...sink.env };
-    this.b = await startReplica({ cleanup, volume, redis: [redis.url], env });
+    const own = { SAFEFILE_LISTEN: this[name].address, ...(name === "b" && sink.env) };
+    const env = { ...SETTINGS, SAFEFILE_MIRROR_URL: this.mirrorUrl, ...own };
+    this[name] = await startReplica({ cleanup, volume, redis: [redis.url], env });
   }
 
   /** Starts replica A again on a rebuilt volume, which the old mirror would refuse. */

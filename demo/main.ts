@@ -17,6 +17,7 @@ import { disaster } from "./disaster.js";
 import { copyTree, FILE_BYTES_MAX } from "./local-tree.js";
 import { protect } from "./protect.js";
 import { race } from "./race.js";
+import { rollingRestart } from "./rolling-restart.js";
 import { ruin } from "./ruin.js";
 import { bytes, duration, many, Story } from "./story.js";
 import { traceOne } from "./trace.js";
@@ -65,6 +66,9 @@ async function tell(story: Story, cleanup: Cleanup, dir: string, limit: number):
 
     story.chapter("Many writers change one file, and one replica is killed");
     await race(story, cluster);
+
+    story.chapter("Both replicas restart in turn, and no call fails");
+    await rollingRestart(story, cluster);
 
     story.chapter("A single damaged file goes back, and the damage is kept");
     await damage(story, cluster, tree, TARGET);

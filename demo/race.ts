@@ -64,7 +64,7 @@ export async function race(story: Story, cluster: Cluster): Promise<void> {
   await report(story, survivor, tally);
 
   story.check(await ends(cluster), `replica A has cleaned up after B and closed its run ${b.incarnation}`);
-  await cluster.startB();
+  await cluster.startAgain("b");
   story.say("B starts again, with a new id. From now on it exports its traces.");
   story.figure(
     `${many(INCREMENTS, "increment")} by competing writers at two replicas, one of which was killed: none lost, longest pause ${pause}`,

@@ -10,9 +10,10 @@ const HEADINGS = [
   "2. The tree is captured",
   "3. Plain commands ruin it, and a snapshot brings it back",
   "4. Many writers change one file, and one replica is killed",
-  "5. A single damaged file goes back, and the damage is kept",
-  "6. The trace of one operation",
-  "7. The whole volume is deleted, and its mirror brings it back",
+  "5. Both replicas restart in turn, and no call fails",
+  "6. A single damaged file goes back, and the damage is kept",
+  "7. The trace of one operation",
+  "8. The whole volume is deleted, and its mirror brings it back",
   "Summary",
 ];
 
@@ -27,6 +28,7 @@ test("the demo runs to its end, and all of its checks hold", { timeout: 300_000 
   assert.match(demo.output(), /: 150 files, .* symbolic links/);
   assert.match(demo.output(), /kill -9 of replica B \(process \d+\) after \d+ acknowledged increments/);
   assert.match(demo.output(), /✓ 240 increments acknowledged, the number is 240/);
+  assert.match(demo.output(), /✓ [\d,]+ appends acknowledged, 0 failed/);
   assert.match(demo.output(), /✓ revision \d+ keeps the damaged content/);
   assert.match(demo.output(), /revision \d+ {2}EXTERNAL_DELETE/);
   assert.match(demo.output(), /\$ rm -r node_modules\/.*✓ all \d+ entries have their content, mode and owner again/s);
