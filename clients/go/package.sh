@@ -2,7 +2,7 @@
 # package.sh OUT_DIR: packs the sources of the module. See clients/staging.sh.
 source "$(dirname "${BASH_SOURCE[0]}")/../staging.sh"
 
-stage clients/go/{*.go,go.mod,go.sum,README.md,safefilev1,example} LICENSE
+stage clients/go/{*.go,go.mod,go.sum,README.md,safefilev1,safefiletest,example} LICENSE
 cd "$staging"
 mv clients/go safefile-go
 mv LICENSE safefile-go
