@@ -94,6 +94,63 @@ func (ReplicaState) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{0}
 }
 
+// What has failed.
+type OutageKind int32
+
+const (
+	// Not used by the server.
+	OutageKind_OUTAGE_KIND_UNSPECIFIED OutageKind = 0
+	// A replica has ended without being told to stop.
+	OutageKind_OUTAGE_KIND_REPLICA_DEAD OutageKind = 1
+	// A replica has not reported for twice `reportMs` plus `incarnationDeadMs`, and is not known to be dead.
+	OutageKind_OUTAGE_KIND_REPLICA_SILENT OutageKind = 2
+	// A Redis server does not answer one or more of the serving replicas.
+	OutageKind_OUTAGE_KIND_REDIS_UNREACHABLE OutageKind = 3
+)
+
+// Enum value maps for OutageKind.
+var (
+	OutageKind_name = map[int32]string{
+		0: "OUTAGE_KIND_UNSPECIFIED",
+		1: "OUTAGE_KIND_REPLICA_DEAD",
+		2: "OUTAGE_KIND_REPLICA_SILENT",
+		3: "OUTAGE_KIND_REDIS_UNREACHABLE",
+	}
+	OutageKind_value = map[string]int32{
+		"OUTAGE_KIND_UNSPECIFIED":       0,
+		"OUTAGE_KIND_REPLICA_DEAD":      1,
+		"OUTAGE_KIND_REPLICA_SILENT":    2,
+		"OUTAGE_KIND_REDIS_UNREACHABLE": 3,
+	}
+)
+
+func (x OutageKind) Enum() *OutageKind {
+	p := new(OutageKind)
+	*p = x
+	return p
+}
+
+func (x OutageKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (OutageKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_admin_service_proto_enumTypes[1].Descriptor()
+}
+
+func (OutageKind) Type() protoreflect.EnumType {
+	return &file_safefile_v1_admin_service_proto_enumTypes[1]
+}
+
+func (x OutageKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use OutageKind.Descriptor instead.
+func (OutageKind) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
+}
+
 // How soon an event needs attention.
 type EventSeverity int32
 
@@ -135,11 +192,11 @@ func (x EventSeverity) String() string {
 }
 
 func (EventSeverity) Descriptor() protoreflect.EnumDescriptor {
-	return file_safefile_v1_admin_service_proto_enumTypes[1].Descriptor()
+	return file_safefile_v1_admin_service_proto_enumTypes[2].Descriptor()
 }
 
 func (EventSeverity) Type() protoreflect.EnumType {
-	return &file_safefile_v1_admin_service_proto_enumTypes[1]
+	return &file_safefile_v1_admin_service_proto_enumTypes[2]
 }
 
 func (x EventSeverity) Number() protoreflect.EnumNumber {
@@ -148,7 +205,7 @@ func (x EventSeverity) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use EventSeverity.Descriptor instead.
 func (EventSeverity) EnumDescriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{2}
 }
 
 // Asks for the version.
@@ -291,8 +348,11 @@ type GetReportRequest struct {
 	Window *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
 	// Also returns the activity of each step of the window, for charts.
 	IncludeSeries bool `protobuf:"varint,3,opt,name=include_series,json=includeSeries,proto3" json:"include_series,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
+	// ignores it, and returns the whole report without `availability`.
+	AvailabilityOnly bool `protobuf:"varint,4,opt,name=availability_only,json=availabilityOnly,proto3" json:"availability_only,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GetReportRequest) Reset() {
@@ -342,6 +402,13 @@ func (x *GetReportRequest) GetWindow() *durationpb.Duration {
 func (x *GetReportRequest) GetIncludeSeries() bool {
 	if x != nil {
 		return x.IncludeSeries
+	}
+	return false
+}
+
+func (x *GetReportRequest) GetAvailabilityOnly() bool {
+	if x != nil {
+		return x.AvailabilityOnly
 	}
 	return false
 }
@@ -782,7 +849,13 @@ type ReplicaReport struct {
 	// How many processor cores it kept busy, over the last few seconds.
 	ProcessorCores float64 `protobuf:"fixed64,16,opt,name=processor_cores,json=processorCores,proto3" json:"processor_cores,omitempty"`
 	// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
-	Tasks         []*TaskReport `protobuf:"bytes,17,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	Tasks []*TaskReport `protobuf:"bytes,17,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
+	// For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
+	// 0.5.0 answers.
+	Address string `protobuf:"bytes,18,opt,name=address,proto3" json:"address,omitempty"`
+	// True when it has not ended, but its report is overdue. `state` is then the last one that it reported.
+	Silent        bool `protobuf:"varint,19,opt,name=silent,proto3" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -934,6 +1007,20 @@ func (x *ReplicaReport) GetTasks() []*TaskReport {
 		return x.Tasks
 	}
 	return nil
+}
+
+func (x *ReplicaReport) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ReplicaReport) GetSilent() bool {
+	if x != nil {
+		return x.Silent
+	}
+	return false
 }
 
 // A long call or a piece of background work that is under way.
@@ -1255,6 +1342,153 @@ func (x *VolumeReport) GetLatency() *durationpb.Duration {
 	return nil
 }
 
+// A replica or Redis server that is missing now. A replica is listed until another one replaces it, or for a week. Each
+// replica that begins to serve replaces one: that of the same address, or else the last one to leave before its start.
+type Outage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What has failed.
+	Kind OutageKind `protobuf:"varint,1,opt,name=kind,proto3,enum=safefile.v1.OutageKind" json:"kind,omitempty"`
+	// The address of the replica or server, as in ReplicaReport and RedisReport.
+	Address string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// What happened and what to do, for people.
+	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// The replica's run. Empty for Redis.
+	Incarnation string `protobuf:"bytes,4,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
+	// When the replica was last known to work. Unset for Redis.
+	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	// For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+	Replicas      []string `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outage) Reset() {
+	*x = Outage{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outage) ProtoMessage() {}
+
+func (x *Outage) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outage.ProtoReflect.Descriptor instead.
+func (*Outage) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Outage) GetKind() OutageKind {
+	if x != nil {
+		return x.Kind
+	}
+	return OutageKind_OUTAGE_KIND_UNSPECIFIED
+}
+
+func (x *Outage) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Outage) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *Outage) GetIncarnation() string {
+	if x != nil {
+		return x.Incarnation
+	}
+	return ""
+}
+
+func (x *Outage) GetLastSeenTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSeenTime
+	}
+	return nil
+}
+
+func (x *Outage) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+// Which parts of the cluster work now.
+type Availability struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The replicas that are in the state SERVING and not silent, also those that cannot reach Redis.
+	ReplicasServing int32 `protobuf:"varint,1,opt,name=replicas_serving,json=replicasServing,proto3" json:"replicas_serving,omitempty"`
+	// Replicas first, then Redis servers. Empty when nothing is missing.
+	Outages       []*Outage `protobuf:"bytes,2,rep,name=outages,proto3" json:"outages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Availability) Reset() {
+	*x = Availability{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Availability) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Availability) ProtoMessage() {}
+
+func (x *Availability) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Availability.ProtoReflect.Descriptor instead.
+func (*Availability) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Availability) GetReplicasServing() int32 {
+	if x != nil {
+		return x.ReplicasServing
+	}
+	return 0
+}
+
+func (x *Availability) GetOutages() []*Outage {
+	if x != nil {
+		return x.Outages
+	}
+	return nil
+}
+
 // The state of the service.
 type GetReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1289,14 +1523,16 @@ type GetReportResponse struct {
 	// The incidents that began within the window, by kind, such as "REPLICA_DEAD".
 	Incidents map[string]int64 `protobuf:"bytes,15,rep,name=incidents,proto3" json:"incidents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// A sentence for each part of this report that is missing or incomplete.
-	Warnings      []string `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+	Availability  *Availability `protobuf:"bytes,17,opt,name=availability,proto3" json:"availability,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1308,7 +1544,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1557,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetReportResponse) GetSnapshotTime() *timestamppb.Timestamp {
@@ -1436,6 +1672,13 @@ func (x *GetReportResponse) GetWarnings() []string {
 	return nil
 }
 
+func (x *GetReportResponse) GetAvailability() *Availability {
+	if x != nil {
+		return x.Availability
+	}
+	return nil
+}
+
 // The events to watch.
 type WatchEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1456,7 +1699,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1711,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1724,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -1527,7 +1770,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1539,7 +1782,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1552,7 +1795,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -1591,7 +1834,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1603,7 +1846,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1616,7 +1859,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -1649,7 +1892,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1661,7 +1904,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1674,7 +1917,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -1686,7 +1929,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1941,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1954,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 // One event.
@@ -1743,7 +1986,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1755,7 +1998,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1768,7 +2011,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -1949,7 +2192,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1961,7 +2204,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1974,7 +2217,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -2090,7 +2333,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2102,7 +2345,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2115,7 +2358,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -2289,7 +2532,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2301,7 +2544,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2314,7 +2557,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -2359,7 +2602,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2371,7 +2614,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2384,7 +2627,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *VerifyAuditRequest) GetVolume() string {
@@ -2424,7 +2667,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2436,7 +2679,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2449,7 +2692,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *VerifyAuditResponse) GetProblems() []string {
@@ -2520,7 +2763,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2532,7 +2775,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2545,7 +2788,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -2593,7 +2836,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2605,7 +2848,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2618,7 +2861,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -2663,11 +2906,12 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"has_mirror\x18\x04 \x01(\bR\thasMirror\x12\x1f\n" +
 	"\vstore_inode\x18\x05 \x01(\x04R\n" +
 	"storeInode\x12F\n" +
-	"\x11store_create_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0fstoreCreateTime\"\x84\x01\n" +
+	"\x11store_create_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x0fstoreCreateTime\"\xb1\x01\n" +
 	"\x10GetReportRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12%\n" +
-	"\x0einclude_series\x18\x03 \x01(\bR\rincludeSeries\"\x9c\x01\n" +
+	"\x0einclude_series\x18\x03 \x01(\bR\rincludeSeries\x12+\n" +
+	"\x11availability_only\x18\x04 \x01(\bR\x10availabilityOnly\"\x9c\x01\n" +
 	"\x0fDurationSummary\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x17\n" +
 	"\amean_ms\x18\x02 \x01(\x01R\x06meanMs\x12\x15\n" +
@@ -2711,7 +2955,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\fActivityStep\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x121\n" +
-	"\bactivity\x18\x02 \x01(\v2\x15.safefile.v1.ActivityR\bactivity\"\xe1\x05\n" +
+	"\bactivity\x18\x02 \x01(\v2\x15.safefile.v1.ActivityR\bactivity\"\x93\x06\n" +
 	"\rReplicaReport\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
@@ -2731,7 +2975,9 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x10calls_per_second\x18\x0e \x01(\x01R\x0ecallsPerSecond\x122\n" +
 	"\x15operations_per_second\x18\x0f \x01(\x01R\x13operationsPerSecond\x12'\n" +
 	"\x0fprocessor_cores\x18\x10 \x01(\x01R\x0eprocessorCores\x12-\n" +
-	"\x05tasks\x18\x11 \x03(\v2\x17.safefile.v1.TaskReportR\x05tasks\"\x99\x01\n" +
+	"\x05tasks\x18\x11 \x03(\v2\x17.safefile.v1.TaskReportR\x05tasks\x12\x18\n" +
+	"\aaddress\x18\x12 \x01(\tR\aaddress\x12\x16\n" +
+	"\x06silent\x18\x13 \x01(\bR\x06silent\"\x99\x01\n" +
 	"\n" +
 	"TaskReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
@@ -2764,7 +3010,17 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\rlogical_bytes\x18\f \x01(\x03R\flogicalBytes\x129\n" +
 	"\n" +
 	"count_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcountTime\x123\n" +
-	"\alatency\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xfb\x06\n" +
+	"\alatency\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xe9\x01\n" +
+	"\x06Outage\x12+\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x17.safefile.v1.OutageKindR\x04kind\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12 \n" +
+	"\vincarnation\x18\x04 \x01(\tR\vincarnation\x12@\n" +
+	"\x0elast_seen_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\x12\x1a\n" +
+	"\breplicas\x18\x06 \x03(\tR\breplicas\"h\n" +
+	"\fAvailability\x12)\n" +
+	"\x10replicas_serving\x18\x01 \x01(\x05R\x0freplicasServing\x12-\n" +
+	"\aoutages\x18\x02 \x03(\v2\x13.safefile.v1.OutageR\aoutages\"\xba\a\n" +
 	"\x11GetReportResponse\x12?\n" +
 	"\rsnapshot_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x121\n" +
 	"\x06volume\x18\x02 \x01(\v2\x19.safefile.v1.VolumeReportR\x06volume\x126\n" +
@@ -2783,7 +3039,8 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x04step\x18\r \x01(\v2\x19.google.protobuf.DurationR\x04step\x121\n" +
 	"\x06series\x18\x0e \x03(\v2\x19.safefile.v1.ActivityStepR\x06series\x12K\n" +
 	"\tincidents\x18\x0f \x03(\v2-.safefile.v1.GetReportResponse.IncidentsEntryR\tincidents\x12\x1a\n" +
-	"\bwarnings\x18\x10 \x03(\tR\bwarnings\x1a<\n" +
+	"\bwarnings\x18\x10 \x03(\tR\bwarnings\x12=\n" +
+	"\favailability\x18\x11 \x01(\v2\x19.safefile.v1.AvailabilityR\favailability\x1a<\n" +
 	"\x0eIncidentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb3\x01\n" +
@@ -2898,7 +3155,13 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x16REPLICA_STATE_DRAINING\x10\x03\x12\x18\n" +
 	"\x14REPLICA_STATE_FAILED\x10\x04\x12\x16\n" +
 	"\x12REPLICA_STATE_DEAD\x10\x05\x12\x19\n" +
-	"\x15REPLICA_STATE_STOPPED\x10\x06*~\n" +
+	"\x15REPLICA_STATE_STOPPED\x10\x06*\x8a\x01\n" +
+	"\n" +
+	"OutageKind\x12\x1b\n" +
+	"\x17OUTAGE_KIND_UNSPECIFIED\x10\x00\x12\x1c\n" +
+	"\x18OUTAGE_KIND_REPLICA_DEAD\x10\x01\x12\x1e\n" +
+	"\x1aOUTAGE_KIND_REPLICA_SILENT\x10\x02\x12!\n" +
+	"\x1dOUTAGE_KIND_REDIS_UNREACHABLE\x10\x03*~\n" +
 	"\rEventSeverity\x12\x1e\n" +
 	"\x1aEVENT_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13EVENT_SEVERITY_INFO\x10\x01\x12\x1a\n" +
@@ -2926,113 +3189,120 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_admin_service_proto_rawDescData
 }
 
-var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
-	(EventSeverity)(0),              // 1: safefile.v1.EventSeverity
-	(*GetVersionRequest)(nil),       // 2: safefile.v1.GetVersionRequest
-	(*GetVersionResponse)(nil),      // 3: safefile.v1.GetVersionResponse
-	(*GetReportRequest)(nil),        // 4: safefile.v1.GetReportRequest
-	(*DurationSummary)(nil),         // 5: safefile.v1.DurationSummary
-	(*ResultSummary)(nil),           // 6: safefile.v1.ResultSummary
-	(*Activity)(nil),                // 7: safefile.v1.Activity
-	(*ActivityStep)(nil),            // 8: safefile.v1.ActivityStep
-	(*ReplicaReport)(nil),           // 9: safefile.v1.ReplicaReport
-	(*TaskReport)(nil),              // 10: safefile.v1.TaskReport
-	(*RedisReport)(nil),             // 11: safefile.v1.RedisReport
-	(*VolumeReport)(nil),            // 12: safefile.v1.VolumeReport
-	(*GetReportResponse)(nil),       // 13: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 14: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 15: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 16: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 17: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 18: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 19: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 20: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 21: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 22: safefile.v1.ListAuditEventsResponse
-	(*VerifyAuditRequest)(nil),      // 23: safefile.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil),     // 24: safefile.v1.VerifyAuditResponse
-	(*DrainReplicaRequest)(nil),     // 25: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 26: safefile.v1.DrainReplicaResponse
-	nil,                             // 27: safefile.v1.ResultSummary.ReasonsEntry
-	nil,                             // 28: safefile.v1.GetReportResponse.IncidentsEntry
-	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 30: google.protobuf.Duration
-	(*Incident)(nil),                // 31: safefile.v1.Incident
-	(ErrorReason)(0),                // 32: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 33: safefile.v1.Outcome
+	(OutageKind)(0),                 // 1: safefile.v1.OutageKind
+	(EventSeverity)(0),              // 2: safefile.v1.EventSeverity
+	(*GetVersionRequest)(nil),       // 3: safefile.v1.GetVersionRequest
+	(*GetVersionResponse)(nil),      // 4: safefile.v1.GetVersionResponse
+	(*GetReportRequest)(nil),        // 5: safefile.v1.GetReportRequest
+	(*DurationSummary)(nil),         // 6: safefile.v1.DurationSummary
+	(*ResultSummary)(nil),           // 7: safefile.v1.ResultSummary
+	(*Activity)(nil),                // 8: safefile.v1.Activity
+	(*ActivityStep)(nil),            // 9: safefile.v1.ActivityStep
+	(*ReplicaReport)(nil),           // 10: safefile.v1.ReplicaReport
+	(*TaskReport)(nil),              // 11: safefile.v1.TaskReport
+	(*RedisReport)(nil),             // 12: safefile.v1.RedisReport
+	(*VolumeReport)(nil),            // 13: safefile.v1.VolumeReport
+	(*Outage)(nil),                  // 14: safefile.v1.Outage
+	(*Availability)(nil),            // 15: safefile.v1.Availability
+	(*GetReportResponse)(nil),       // 16: safefile.v1.GetReportResponse
+	(*WatchEventsRequest)(nil),      // 17: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 18: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 19: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 20: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 21: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 22: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 23: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 24: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 25: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 26: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 27: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 28: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 29: safefile.v1.DrainReplicaResponse
+	nil,                             // 30: safefile.v1.ResultSummary.ReasonsEntry
+	nil,                             // 31: safefile.v1.GetReportResponse.IncidentsEntry
+	(*timestamppb.Timestamp)(nil),   // 32: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
+	(*Incident)(nil),                // 34: safefile.v1.Incident
+	(ErrorReason)(0),                // 35: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 36: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	29, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
-	30, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
-	5,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
-	27, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
-	6,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
-	6,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
-	5,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
-	5,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
-	29, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
-	7,  // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
+	32, // 0: safefile.v1.GetVersionResponse.store_create_time:type_name -> google.protobuf.Timestamp
+	33, // 1: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	6,  // 2: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
+	30, // 3: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	7,  // 4: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
+	7,  // 5: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
+	6,  // 6: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
+	6,  // 7: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
+	32, // 8: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	8,  // 9: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
 	0,  // 10: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	29, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	29, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
-	7,  // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
-	10, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
-	30, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
-	30, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
-	30, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	29, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
-	30, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
-	29, // 20: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	12, // 21: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	9,  // 22: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	11, // 23: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	29, // 24: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
-	7,  // 25: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
-	6,  // 26: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
-	6,  // 27: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
-	30, // 28: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
-	8,  // 29: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
-	28, // 30: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
-	1,  // 31: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 32: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 33: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	29, // 34: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	1,  // 35: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	31, // 36: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	15, // 37: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	16, // 38: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	21, // 39: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	17, // 40: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	18, // 41: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	29, // 42: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	29, // 43: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	29, // 44: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	32, // 45: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	33, // 46: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	21, // 47: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	29, // 48: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	29, // 49: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	30, // 50: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	4,  // 51: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	14, // 52: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	20, // 53: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	23, // 54: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	25, // 55: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	2,  // 56: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	13, // 57: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	19, // 58: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	22, // 59: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	24, // 60: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	26, // 61: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	3,  // 62: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	57, // [57:63] is the sub-list for method output_type
-	51, // [51:57] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	32, // 11: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	32, // 12: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	8,  // 13: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
+	11, // 14: safefile.v1.ReplicaReport.tasks:type_name -> safefile.v1.TaskReport
+	33, // 15: safefile.v1.TaskReport.age:type_name -> google.protobuf.Duration
+	33, // 16: safefile.v1.TaskReport.wait:type_name -> google.protobuf.Duration
+	33, // 17: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	32, // 18: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	33, // 19: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	1,  // 20: safefile.v1.Outage.kind:type_name -> safefile.v1.OutageKind
+	32, // 21: safefile.v1.Outage.last_seen_time:type_name -> google.protobuf.Timestamp
+	14, // 22: safefile.v1.Availability.outages:type_name -> safefile.v1.Outage
+	32, // 23: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	13, // 24: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	10, // 25: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	12, // 26: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	32, // 27: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	8,  // 28: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	7,  // 29: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	7,  // 30: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	33, // 31: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	9,  // 32: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	31, // 33: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	15, // 34: safefile.v1.GetReportResponse.availability:type_name -> safefile.v1.Availability
+	2,  // 35: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 36: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 37: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	32, // 38: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	2,  // 39: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	34, // 40: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	18, // 41: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	19, // 42: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	24, // 43: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	20, // 44: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	21, // 45: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	32, // 46: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	32, // 47: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	32, // 48: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	35, // 49: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	36, // 50: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	24, // 51: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	32, // 52: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	32, // 53: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	33, // 54: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	5,  // 55: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	17, // 56: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	23, // 57: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	26, // 58: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	28, // 59: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	3,  // 60: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	16, // 61: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	22, // 62: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	25, // 63: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	27, // 64: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	29, // 65: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	4,  // 66: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	61, // [61:67] is the sub-list for method output_type
+	55, // [55:61] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -3044,7 +3314,7 @@ func file_safefile_v1_admin_service_proto_init() {
 	file_safefile_v1_errors_proto_init()
 	file_safefile_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
 	file_safefile_v1_admin_service_proto_msgTypes[5].OneofWrappers = []any{}
-	file_safefile_v1_admin_service_proto_msgTypes[17].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[19].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
@@ -3058,8 +3328,8 @@ func file_safefile_v1_admin_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   27,
+			NumEnums:      3,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

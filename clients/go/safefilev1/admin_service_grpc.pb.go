@@ -52,7 +52,8 @@ type AdminServiceClient interface {
 	// an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
 	VerifyAudit(ctx context.Context, in *VerifyAuditRequest, opts ...grpc.CallOption) (*VerifyAuditResponse, error)
 	// Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-	// finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+	// finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+	// sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
 	// uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
 	// counts.
 	DrainReplica(ctx context.Context, in *DrainReplicaRequest, opts ...grpc.CallOption) (*DrainReplicaResponse, error)
@@ -160,7 +161,8 @@ type AdminServiceServer interface {
 	// an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
 	VerifyAudit(context.Context, *VerifyAuditRequest) (*VerifyAuditResponse, error)
 	// Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-	// finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+	// finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+	// sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
 	// uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
 	// counts.
 	DrainReplica(context.Context, *DrainReplicaRequest) (*DrainReplicaResponse, error)

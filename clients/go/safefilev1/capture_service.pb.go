@@ -148,6 +148,71 @@ func (EntryState) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{1}
 }
 
+// How much of a live tree its history has.
+type Protection int32
+
+const (
+	// The replica does not tell.
+	Protection_PROTECTION_UNSPECIFIED Protection = 0
+	// No entry differs from its history.
+	Protection_PROTECTION_COMPLETE Protection = 1
+	// No file differs. Some directories have no revision of their mode and owner.
+	Protection_PROTECTION_FILES Protection = 2
+	// A schedule will capture all that differs, and less than a fifth of the entries are changed or deleted.
+	Protection_PROTECTION_PENDING Protection = 3
+	// More differs, no schedule covers it, or no capture can store it.
+	Protection_PROTECTION_INCOMPLETE Protection = 4
+	// Nothing is at the path.
+	Protection_PROTECTION_GONE Protection = 5
+)
+
+// Enum value maps for Protection.
+var (
+	Protection_name = map[int32]string{
+		0: "PROTECTION_UNSPECIFIED",
+		1: "PROTECTION_COMPLETE",
+		2: "PROTECTION_FILES",
+		3: "PROTECTION_PENDING",
+		4: "PROTECTION_INCOMPLETE",
+		5: "PROTECTION_GONE",
+	}
+	Protection_value = map[string]int32{
+		"PROTECTION_UNSPECIFIED": 0,
+		"PROTECTION_COMPLETE":    1,
+		"PROTECTION_FILES":       2,
+		"PROTECTION_PENDING":     3,
+		"PROTECTION_INCOMPLETE":  4,
+		"PROTECTION_GONE":        5,
+	}
+)
+
+func (x Protection) Enum() *Protection {
+	p := new(Protection)
+	*p = x
+	return p
+}
+
+func (x Protection) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Protection) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_capture_service_proto_enumTypes[2].Descriptor()
+}
+
+func (Protection) Type() protoreflect.EnumType {
+	return &file_safefile_v1_capture_service_proto_enumTypes[2]
+}
+
+func (x Protection) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Protection.Descriptor instead.
+func (Protection) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{2}
+}
+
 // What to capture.
 type StartCaptureRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -313,8 +378,13 @@ type CaptureProgress struct {
 	// True when a replica of version 0.3.0 runs. The capture then stores no hard links and no new times, and leaves out the
 	// files that keep changing.
 	LimitedByOlderReplica bool `protobuf:"varint,41,opt,name=limited_by_older_replica,json=limitedByOlderReplica,proto3" json:"limited_by_older_replica,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+	// nor `incomplete_error`.
+	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
+	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CaptureProgress) Reset() {
@@ -450,6 +520,20 @@ func (x *CaptureProgress) GetLimitedByOlderReplica() bool {
 		return x.LimitedByOlderReplica
 	}
 	return false
+}
+
+func (x *CaptureProgress) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *CaptureProgress) GetIncompleteError() *status.Status {
+	if x != nil {
+		return x.IncompleteError
+	}
+	return nil
 }
 
 // The room that a capture may need.
@@ -1338,8 +1422,14 @@ type StatusSummary struct {
 	StoredExclude []string `protobuf:"bytes,21,rep,name=stored_exclude,json=storedExclude,proto3" json:"stored_exclude,omitempty"`
 	// How many of the changed entries are `unsteady`.
 	EntriesUnsteady int64 `protobuf:"varint,40,opt,name=entries_unsteady,json=entriesUnsteady,proto3" json:"entries_unsteady,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+	Protection Protection `protobuf:"varint,30,opt,name=protection,proto3,enum=safefile.v1.Protection" json:"protection,omitempty"`
+	// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
+	AlarmOpen bool `protobuf:"varint,31,opt,name=alarm_open,json=alarmOpen,proto3" json:"alarm_open,omitempty"`
+	// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+	Safe          bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusSummary) Reset() {
@@ -1447,6 +1537,27 @@ func (x *StatusSummary) GetEntriesUnsteady() int64 {
 		return x.EntriesUnsteady
 	}
 	return 0
+}
+
+func (x *StatusSummary) GetProtection() Protection {
+	if x != nil {
+		return x.Protection
+	}
+	return Protection_PROTECTION_UNSPECIFIED
+}
+
+func (x *StatusSummary) GetAlarmOpen() bool {
+	if x != nil {
+		return x.AlarmOpen
+	}
+	return false
+}
+
+func (x *StatusSummary) GetSafe() bool {
+	if x != nil {
+		return x.Safe
+	}
+	return false
 }
 
 // One event of a comparison.
@@ -1987,7 +2098,9 @@ func (x *DeleteCaptureScheduleResponse) GetDeleted() bool {
 type ListCaptureSchedulesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
-	Volume        string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+	CoveragePath  *string `protobuf:"bytes,30,opt,name=coverage_path,json=coveragePath,proto3,oneof" json:"coverage_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2029,11 +2142,20 @@ func (x *ListCaptureSchedulesRequest) GetVolume() string {
 	return ""
 }
 
+func (x *ListCaptureSchedulesRequest) GetCoveragePath() string {
+	if x != nil && x.CoveragePath != nil {
+		return *x.CoveragePath
+	}
+	return ""
+}
+
 // The schedules of a volume.
 type ListCaptureSchedulesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The schedules, sorted by path.
-	Schedules     []*CaptureSchedule `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
+	Schedules []*CaptureSchedule `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
+	// Set with `coverage_path`.
+	Coverage      *PathCoverage `protobuf:"bytes,30,opt,name=coverage,proto3" json:"coverage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2071,6 +2193,13 @@ func (*ListCaptureSchedulesResponse) Descriptor() ([]byte, []int) {
 func (x *ListCaptureSchedulesResponse) GetSchedules() []*CaptureSchedule {
 	if x != nil {
 		return x.Schedules
+	}
+	return nil
+}
+
+func (x *ListCaptureSchedulesResponse) GetCoverage() *PathCoverage {
+	if x != nil {
+		return x.Coverage
 	}
 	return nil
 }
@@ -2185,6 +2314,153 @@ func (x *CheckExcludesResponse) GetWarnings() []string {
 	return nil
 }
 
+// How captures and restore points cover a path, as far as the caller may know.
+type PathCoverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The scheduled trees at, above and below the path, the captured ones at and above it, and the topmost of the
+	// others. Those with a problem come first.
+	Trees         []*TreeCoverage `protobuf:"bytes,1,rep,name=trees,proto3" json:"trees,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathCoverage) Reset() {
+	*x = PathCoverage{}
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathCoverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathCoverage) ProtoMessage() {}
+
+func (x *PathCoverage) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathCoverage.ProtoReflect.Descriptor instead.
+func (*PathCoverage) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *PathCoverage) GetTrees() []*TreeCoverage {
+	if x != nil {
+		return x.Trees
+	}
+	return nil
+}
+
+// One tree that has a schedule, a capture or a snapshot.
+type TreeCoverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The tree. Empty is the whole volume.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Its own schedule, if any, without `exclude` and `last_capture`.
+	Schedule *CaptureSchedule `protobuf:"bytes,2,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// The end of its last complete capture. Unset when none is recorded.
+	CaptureTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=capture_time,json=captureTime,proto3" json:"capture_time,omitempty"`
+	// What is wrong with its captures, for people. Empty when nothing is.
+	Problem string `protobuf:"bytes,4,opt,name=problem,proto3" json:"problem,omitempty"`
+	// How many snapshots of schedules and callers have all of it.
+	RestorePointCount int32 `protobuf:"varint,5,opt,name=restore_point_count,json=restorePointCount,proto3" json:"restore_point_count,omitempty"`
+	// When the oldest of them was made.
+	OldestRestorePointTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=oldest_restore_point_time,json=oldestRestorePointTime,proto3" json:"oldest_restore_point_time,omitempty"`
+	// When the newest of them was made.
+	NewestRestorePointTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=newest_restore_point_time,json=newestRestorePointTime,proto3" json:"newest_restore_point_time,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
+}
+
+func (x *TreeCoverage) Reset() {
+	*x = TreeCoverage{}
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TreeCoverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TreeCoverage) ProtoMessage() {}
+
+func (x *TreeCoverage) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_capture_service_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TreeCoverage.ProtoReflect.Descriptor instead.
+func (*TreeCoverage) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_capture_service_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *TreeCoverage) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *TreeCoverage) GetSchedule() *CaptureSchedule {
+	if x != nil {
+		return x.Schedule
+	}
+	return nil
+}
+
+func (x *TreeCoverage) GetCaptureTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CaptureTime
+	}
+	return nil
+}
+
+func (x *TreeCoverage) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
+func (x *TreeCoverage) GetRestorePointCount() int32 {
+	if x != nil {
+		return x.RestorePointCount
+	}
+	return 0
+}
+
+func (x *TreeCoverage) GetOldestRestorePointTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.OldestRestorePointTime
+	}
+	return nil
+}
+
+func (x *TreeCoverage) GetNewestRestorePointTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NewestRestorePointTime
+	}
+	return nil
+}
+
 var File_safefile_v1_capture_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_capture_service_proto_rawDesc = "" +
@@ -2201,7 +2477,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"F\n" +
 	"\x14StartCaptureResponse\x12.\n" +
-	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xe6\x04\n" +
+	"\acapture\x18\x01 \x01(\v2\x14.safefile.v1.CaptureR\acapture\"\xc1\x05\n" +
 	"\x0fCaptureProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.CaptureStateR\x05state\x12\x1a\n" +
 	"\bcounting\x18\x02 \x01(\bR\bcounting\x12)\n" +
@@ -2221,7 +2497,9 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x0fentries_skipped\x18\f \x01(\x03R\x0eentriesSkipped\x12,\n" +
 	"\x04room\x18\r \x01(\v2\x18.safefile.v1.CaptureRoomR\x04room\x12)\n" +
 	"\x10entries_unsteady\x18( \x01(\x03R\x0fentriesUnsteady\x127\n" +
-	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\"O\n" +
+	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\x12\x1a\n" +
+	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
+	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\"O\n" +
 	"\vCaptureRoom\x12!\n" +
 	"\fneeded_bytes\x18\x01 \x01(\x03R\vneededBytes\x12\x1d\n" +
 	"\n" +
@@ -2287,7 +2565,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12#\n" +
 	"\rentries_below\x18\x05 \x01(\x03R\fentriesBelow\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xc0\x03\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\xac\x04\n" +
 	"\rStatusSummary\x12)\n" +
 	"\x10entries_examined\x18\x01 \x01(\x03R\x0fentriesExamined\x12/\n" +
 	"\x13entries_unprotected\x18\x02 \x01(\x03R\x12entriesUnprotected\x12'\n" +
@@ -2300,7 +2578,13 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x04room\x18\b \x01(\v2\x18.safefile.v1.CaptureRoomR\x04room\x12\x12\n" +
 	"\x04gone\x18\x14 \x01(\bR\x04gone\x12%\n" +
 	"\x0estored_exclude\x18\x15 \x03(\tR\rstoredExclude\x12)\n" +
-	"\x10entries_unsteady\x18( \x01(\x03R\x0fentriesUnsteady\"\xf9\x01\n" +
+	"\x10entries_unsteady\x18( \x01(\x03R\x0fentriesUnsteady\x127\n" +
+	"\n" +
+	"protection\x18\x1e \x01(\x0e2\x17.safefile.v1.ProtectionR\n" +
+	"protection\x12\x1d\n" +
+	"\n" +
+	"alarm_open\x18\x1f \x01(\bR\talarmOpen\x12\x12\n" +
+	"\x04safe\x18  \x01(\bR\x04safe\"\xf9\x01\n" +
 	"\x11GetStatusResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x18.safefile.v1.StatusEntryH\x00R\x05entry\x127\n" +
 	"\aproblem\x18\x02 \x01(\v2\x1b.safefile.v1.CaptureProblemH\x00R\aproblem\x128\n" +
@@ -2334,17 +2618,30 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\"9\n" +
 	"\x1dDeleteCaptureScheduleResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted\"5\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted\"q\n" +
 	"\x1bListCaptureSchedulesRequest\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\"Z\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12(\n" +
+	"\rcoverage_path\x18\x1e \x01(\tH\x00R\fcoveragePath\x88\x01\x01B\x10\n" +
+	"\x0e_coverage_path\"\x91\x01\n" +
 	"\x1cListCaptureSchedulesResponse\x12:\n" +
-	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\"\\\n" +
+	"\tschedules\x18\x01 \x03(\v2\x1c.safefile.v1.CaptureScheduleR\tschedules\x125\n" +
+	"\bcoverage\x18\x1e \x01(\v2\x19.safefile.v1.PathCoverageR\bcoverage\"\\\n" +
 	"\x14CheckExcludesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x18\n" +
 	"\aexclude\x18\x03 \x03(\tR\aexclude\"3\n" +
 	"\x15CheckExcludesResponse\x12\x1a\n" +
-	"\bwarnings\x18\x01 \x03(\tR\bwarnings*\xc0\x01\n" +
+	"\bwarnings\x18\x01 \x03(\tR\bwarnings\"?\n" +
+	"\fPathCoverage\x12/\n" +
+	"\x05trees\x18\x01 \x03(\v2\x19.safefile.v1.TreeCoverageR\x05trees\"\x93\x03\n" +
+	"\fTreeCoverage\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x128\n" +
+	"\bschedule\x18\x02 \x01(\v2\x1c.safefile.v1.CaptureScheduleR\bschedule\x12=\n" +
+	"\fcapture_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\vcaptureTime\x12\x18\n" +
+	"\aproblem\x18\x04 \x01(\tR\aproblem\x12.\n" +
+	"\x13restore_point_count\x18\x05 \x01(\x05R\x11restorePointCount\x12U\n" +
+	"\x19oldest_restore_point_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x16oldestRestorePointTime\x12U\n" +
+	"\x19newest_restore_point_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x16newestRestorePointTime*\xc0\x01\n" +
 	"\fCaptureState\x12\x1d\n" +
 	"\x19CAPTURE_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15CAPTURE_STATE_RUNNING\x10\x01\x12\x1b\n" +
@@ -2357,7 +2654,15 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x17ENTRY_STATE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ENTRY_STATE_UNPROTECTED\x10\x01\x12\x17\n" +
 	"\x13ENTRY_STATE_CHANGED\x10\x02\x12\x17\n" +
-	"\x13ENTRY_STATE_DELETED\x10\x032\xa2\a\n" +
+	"\x13ENTRY_STATE_DELETED\x10\x03*\x9f\x01\n" +
+	"\n" +
+	"Protection\x12\x1a\n" +
+	"\x16PROTECTION_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13PROTECTION_COMPLETE\x10\x01\x12\x14\n" +
+	"\x10PROTECTION_FILES\x10\x02\x12\x16\n" +
+	"\x12PROTECTION_PENDING\x10\x03\x12\x19\n" +
+	"\x15PROTECTION_INCOMPLETE\x10\x04\x12\x13\n" +
+	"\x0fPROTECTION_GONE\x10\x052\xa2\a\n" +
 	"\x0eCaptureService\x12S\n" +
 	"\fStartCapture\x12 .safefile.v1.StartCaptureRequest\x1a!.safefile.v1.StartCaptureResponse\x12M\n" +
 	"\n" +
@@ -2384,100 +2689,111 @@ func file_safefile_v1_capture_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_capture_service_proto_rawDescData
 }
 
-var file_safefile_v1_capture_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_safefile_v1_capture_service_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_safefile_v1_capture_service_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_safefile_v1_capture_service_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_safefile_v1_capture_service_proto_goTypes = []any{
 	(CaptureState)(0),                     // 0: safefile.v1.CaptureState
 	(EntryState)(0),                       // 1: safefile.v1.EntryState
-	(*StartCaptureRequest)(nil),           // 2: safefile.v1.StartCaptureRequest
-	(*StartCaptureResponse)(nil),          // 3: safefile.v1.StartCaptureResponse
-	(*CaptureProgress)(nil),               // 4: safefile.v1.CaptureProgress
-	(*CaptureRoom)(nil),                   // 5: safefile.v1.CaptureRoom
-	(*CaptureProblem)(nil),                // 6: safefile.v1.CaptureProblem
-	(*Capture)(nil),                       // 7: safefile.v1.Capture
-	(*GetCaptureRequest)(nil),             // 8: safefile.v1.GetCaptureRequest
-	(*GetCaptureResponse)(nil),            // 9: safefile.v1.GetCaptureResponse
-	(*ListCapturesRequest)(nil),           // 10: safefile.v1.ListCapturesRequest
-	(*ListCapturesResponse)(nil),          // 11: safefile.v1.ListCapturesResponse
-	(*WatchCaptureRequest)(nil),           // 12: safefile.v1.WatchCaptureRequest
-	(*WatchCaptureResponse)(nil),          // 13: safefile.v1.WatchCaptureResponse
-	(*CancelCaptureRequest)(nil),          // 14: safefile.v1.CancelCaptureRequest
-	(*CancelCaptureResponse)(nil),         // 15: safefile.v1.CancelCaptureResponse
-	(*GetStatusRequest)(nil),              // 16: safefile.v1.GetStatusRequest
-	(*StatusEntry)(nil),                   // 17: safefile.v1.StatusEntry
-	(*StatusSummary)(nil),                 // 18: safefile.v1.StatusSummary
-	(*GetStatusResponse)(nil),             // 19: safefile.v1.GetStatusResponse
-	(*CaptureSchedule)(nil),               // 20: safefile.v1.CaptureSchedule
-	(*RestorePoints)(nil),                 // 21: safefile.v1.RestorePoints
-	(*SetCaptureScheduleRequest)(nil),     // 22: safefile.v1.SetCaptureScheduleRequest
-	(*SetCaptureScheduleResponse)(nil),    // 23: safefile.v1.SetCaptureScheduleResponse
-	(*DeleteCaptureScheduleRequest)(nil),  // 24: safefile.v1.DeleteCaptureScheduleRequest
-	(*DeleteCaptureScheduleResponse)(nil), // 25: safefile.v1.DeleteCaptureScheduleResponse
-	(*ListCaptureSchedulesRequest)(nil),   // 26: safefile.v1.ListCaptureSchedulesRequest
-	(*ListCaptureSchedulesResponse)(nil),  // 27: safefile.v1.ListCaptureSchedulesResponse
-	(*CheckExcludesRequest)(nil),          // 28: safefile.v1.CheckExcludesRequest
-	(*CheckExcludesResponse)(nil),         // 29: safefile.v1.CheckExcludesResponse
-	nil,                                   // 30: safefile.v1.StartCaptureRequest.LabelsEntry
-	(*status.Status)(nil),                 // 31: google.rpc.Status
-	(*timestamppb.Timestamp)(nil),         // 32: google.protobuf.Timestamp
-	(FileType)(0),                         // 33: safefile.v1.FileType
-	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
+	(Protection)(0),                       // 2: safefile.v1.Protection
+	(*StartCaptureRequest)(nil),           // 3: safefile.v1.StartCaptureRequest
+	(*StartCaptureResponse)(nil),          // 4: safefile.v1.StartCaptureResponse
+	(*CaptureProgress)(nil),               // 5: safefile.v1.CaptureProgress
+	(*CaptureRoom)(nil),                   // 6: safefile.v1.CaptureRoom
+	(*CaptureProblem)(nil),                // 7: safefile.v1.CaptureProblem
+	(*Capture)(nil),                       // 8: safefile.v1.Capture
+	(*GetCaptureRequest)(nil),             // 9: safefile.v1.GetCaptureRequest
+	(*GetCaptureResponse)(nil),            // 10: safefile.v1.GetCaptureResponse
+	(*ListCapturesRequest)(nil),           // 11: safefile.v1.ListCapturesRequest
+	(*ListCapturesResponse)(nil),          // 12: safefile.v1.ListCapturesResponse
+	(*WatchCaptureRequest)(nil),           // 13: safefile.v1.WatchCaptureRequest
+	(*WatchCaptureResponse)(nil),          // 14: safefile.v1.WatchCaptureResponse
+	(*CancelCaptureRequest)(nil),          // 15: safefile.v1.CancelCaptureRequest
+	(*CancelCaptureResponse)(nil),         // 16: safefile.v1.CancelCaptureResponse
+	(*GetStatusRequest)(nil),              // 17: safefile.v1.GetStatusRequest
+	(*StatusEntry)(nil),                   // 18: safefile.v1.StatusEntry
+	(*StatusSummary)(nil),                 // 19: safefile.v1.StatusSummary
+	(*GetStatusResponse)(nil),             // 20: safefile.v1.GetStatusResponse
+	(*CaptureSchedule)(nil),               // 21: safefile.v1.CaptureSchedule
+	(*RestorePoints)(nil),                 // 22: safefile.v1.RestorePoints
+	(*SetCaptureScheduleRequest)(nil),     // 23: safefile.v1.SetCaptureScheduleRequest
+	(*SetCaptureScheduleResponse)(nil),    // 24: safefile.v1.SetCaptureScheduleResponse
+	(*DeleteCaptureScheduleRequest)(nil),  // 25: safefile.v1.DeleteCaptureScheduleRequest
+	(*DeleteCaptureScheduleResponse)(nil), // 26: safefile.v1.DeleteCaptureScheduleResponse
+	(*ListCaptureSchedulesRequest)(nil),   // 27: safefile.v1.ListCaptureSchedulesRequest
+	(*ListCaptureSchedulesResponse)(nil),  // 28: safefile.v1.ListCaptureSchedulesResponse
+	(*CheckExcludesRequest)(nil),          // 29: safefile.v1.CheckExcludesRequest
+	(*CheckExcludesResponse)(nil),         // 30: safefile.v1.CheckExcludesResponse
+	(*PathCoverage)(nil),                  // 31: safefile.v1.PathCoverage
+	(*TreeCoverage)(nil),                  // 32: safefile.v1.TreeCoverage
+	nil,                                   // 33: safefile.v1.StartCaptureRequest.LabelsEntry
+	(*status.Status)(nil),                 // 34: google.rpc.Status
+	(*timestamppb.Timestamp)(nil),         // 35: google.protobuf.Timestamp
+	(FileType)(0),                         // 36: safefile.v1.FileType
+	(*durationpb.Duration)(nil),           // 37: google.protobuf.Duration
 }
 var file_safefile_v1_capture_service_proto_depIdxs = []int32{
-	30, // 0: safefile.v1.StartCaptureRequest.labels:type_name -> safefile.v1.StartCaptureRequest.LabelsEntry
-	7,  // 1: safefile.v1.StartCaptureResponse.capture:type_name -> safefile.v1.Capture
+	33, // 0: safefile.v1.StartCaptureRequest.labels:type_name -> safefile.v1.StartCaptureRequest.LabelsEntry
+	8,  // 1: safefile.v1.StartCaptureResponse.capture:type_name -> safefile.v1.Capture
 	0,  // 2: safefile.v1.CaptureProgress.state:type_name -> safefile.v1.CaptureState
-	5,  // 3: safefile.v1.CaptureProgress.room:type_name -> safefile.v1.CaptureRoom
-	2,  // 4: safefile.v1.Capture.request:type_name -> safefile.v1.StartCaptureRequest
-	4,  // 5: safefile.v1.Capture.progress:type_name -> safefile.v1.CaptureProgress
-	6,  // 6: safefile.v1.Capture.problems:type_name -> safefile.v1.CaptureProblem
-	31, // 7: safefile.v1.Capture.error:type_name -> google.rpc.Status
-	32, // 8: safefile.v1.Capture.create_time:type_name -> google.protobuf.Timestamp
-	32, // 9: safefile.v1.Capture.end_time:type_name -> google.protobuf.Timestamp
-	7,  // 10: safefile.v1.GetCaptureResponse.capture:type_name -> safefile.v1.Capture
-	7,  // 11: safefile.v1.ListCapturesResponse.captures:type_name -> safefile.v1.Capture
-	7,  // 12: safefile.v1.WatchCaptureResponse.capture:type_name -> safefile.v1.Capture
-	7,  // 13: safefile.v1.CancelCaptureResponse.capture:type_name -> safefile.v1.Capture
-	1,  // 14: safefile.v1.StatusEntry.state:type_name -> safefile.v1.EntryState
-	33, // 15: safefile.v1.StatusEntry.type:type_name -> safefile.v1.FileType
-	5,  // 16: safefile.v1.StatusSummary.room:type_name -> safefile.v1.CaptureRoom
-	17, // 17: safefile.v1.GetStatusResponse.entry:type_name -> safefile.v1.StatusEntry
-	6,  // 18: safefile.v1.GetStatusResponse.problem:type_name -> safefile.v1.CaptureProblem
-	18, // 19: safefile.v1.GetStatusResponse.progress:type_name -> safefile.v1.StatusSummary
-	18, // 20: safefile.v1.GetStatusResponse.summary:type_name -> safefile.v1.StatusSummary
-	34, // 21: safefile.v1.CaptureSchedule.interval:type_name -> google.protobuf.Duration
-	32, // 22: safefile.v1.CaptureSchedule.update_time:type_name -> google.protobuf.Timestamp
-	7,  // 23: safefile.v1.CaptureSchedule.last_capture:type_name -> safefile.v1.Capture
-	21, // 24: safefile.v1.CaptureSchedule.keep:type_name -> safefile.v1.RestorePoints
-	34, // 25: safefile.v1.SetCaptureScheduleRequest.interval:type_name -> google.protobuf.Duration
-	21, // 26: safefile.v1.SetCaptureScheduleRequest.keep:type_name -> safefile.v1.RestorePoints
-	20, // 27: safefile.v1.SetCaptureScheduleResponse.schedule:type_name -> safefile.v1.CaptureSchedule
-	20, // 28: safefile.v1.ListCaptureSchedulesResponse.schedules:type_name -> safefile.v1.CaptureSchedule
-	2,  // 29: safefile.v1.CaptureService.StartCapture:input_type -> safefile.v1.StartCaptureRequest
-	8,  // 30: safefile.v1.CaptureService.GetCapture:input_type -> safefile.v1.GetCaptureRequest
-	10, // 31: safefile.v1.CaptureService.ListCaptures:input_type -> safefile.v1.ListCapturesRequest
-	12, // 32: safefile.v1.CaptureService.WatchCapture:input_type -> safefile.v1.WatchCaptureRequest
-	14, // 33: safefile.v1.CaptureService.CancelCapture:input_type -> safefile.v1.CancelCaptureRequest
-	16, // 34: safefile.v1.CaptureService.GetStatus:input_type -> safefile.v1.GetStatusRequest
-	22, // 35: safefile.v1.CaptureService.SetCaptureSchedule:input_type -> safefile.v1.SetCaptureScheduleRequest
-	24, // 36: safefile.v1.CaptureService.DeleteCaptureSchedule:input_type -> safefile.v1.DeleteCaptureScheduleRequest
-	26, // 37: safefile.v1.CaptureService.ListCaptureSchedules:input_type -> safefile.v1.ListCaptureSchedulesRequest
-	28, // 38: safefile.v1.CaptureService.CheckExcludes:input_type -> safefile.v1.CheckExcludesRequest
-	3,  // 39: safefile.v1.CaptureService.StartCapture:output_type -> safefile.v1.StartCaptureResponse
-	9,  // 40: safefile.v1.CaptureService.GetCapture:output_type -> safefile.v1.GetCaptureResponse
-	11, // 41: safefile.v1.CaptureService.ListCaptures:output_type -> safefile.v1.ListCapturesResponse
-	13, // 42: safefile.v1.CaptureService.WatchCapture:output_type -> safefile.v1.WatchCaptureResponse
-	15, // 43: safefile.v1.CaptureService.CancelCapture:output_type -> safefile.v1.CancelCaptureResponse
-	19, // 44: safefile.v1.CaptureService.GetStatus:output_type -> safefile.v1.GetStatusResponse
-	23, // 45: safefile.v1.CaptureService.SetCaptureSchedule:output_type -> safefile.v1.SetCaptureScheduleResponse
-	25, // 46: safefile.v1.CaptureService.DeleteCaptureSchedule:output_type -> safefile.v1.DeleteCaptureScheduleResponse
-	27, // 47: safefile.v1.CaptureService.ListCaptureSchedules:output_type -> safefile.v1.ListCaptureSchedulesResponse
-	29, // 48: safefile.v1.CaptureService.CheckExcludes:output_type -> safefile.v1.CheckExcludesResponse
-	39, // [39:49] is the sub-list for method output_type
-	29, // [29:39] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	6,  // 3: safefile.v1.CaptureProgress.room:type_name -> safefile.v1.CaptureRoom
+	34, // 4: safefile.v1.CaptureProgress.incomplete_error:type_name -> google.rpc.Status
+	3,  // 5: safefile.v1.Capture.request:type_name -> safefile.v1.StartCaptureRequest
+	5,  // 6: safefile.v1.Capture.progress:type_name -> safefile.v1.CaptureProgress
+	7,  // 7: safefile.v1.Capture.problems:type_name -> safefile.v1.CaptureProblem
+	34, // 8: safefile.v1.Capture.error:type_name -> google.rpc.Status
+	35, // 9: safefile.v1.Capture.create_time:type_name -> google.protobuf.Timestamp
+	35, // 10: safefile.v1.Capture.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 11: safefile.v1.GetCaptureResponse.capture:type_name -> safefile.v1.Capture
+	8,  // 12: safefile.v1.ListCapturesResponse.captures:type_name -> safefile.v1.Capture
+	8,  // 13: safefile.v1.WatchCaptureResponse.capture:type_name -> safefile.v1.Capture
+	8,  // 14: safefile.v1.CancelCaptureResponse.capture:type_name -> safefile.v1.Capture
+	1,  // 15: safefile.v1.StatusEntry.state:type_name -> safefile.v1.EntryState
+	36, // 16: safefile.v1.StatusEntry.type:type_name -> safefile.v1.FileType
+	6,  // 17: safefile.v1.StatusSummary.room:type_name -> safefile.v1.CaptureRoom
+	2,  // 18: safefile.v1.StatusSummary.protection:type_name -> safefile.v1.Protection
+	18, // 19: safefile.v1.GetStatusResponse.entry:type_name -> safefile.v1.StatusEntry
+	7,  // 20: safefile.v1.GetStatusResponse.problem:type_name -> safefile.v1.CaptureProblem
+	19, // 21: safefile.v1.GetStatusResponse.progress:type_name -> safefile.v1.StatusSummary
+	19, // 22: safefile.v1.GetStatusResponse.summary:type_name -> safefile.v1.StatusSummary
+	37, // 23: safefile.v1.CaptureSchedule.interval:type_name -> google.protobuf.Duration
+	35, // 24: safefile.v1.CaptureSchedule.update_time:type_name -> google.protobuf.Timestamp
+	8,  // 25: safefile.v1.CaptureSchedule.last_capture:type_name -> safefile.v1.Capture
+	22, // 26: safefile.v1.CaptureSchedule.keep:type_name -> safefile.v1.RestorePoints
+	37, // 27: safefile.v1.SetCaptureScheduleRequest.interval:type_name -> google.protobuf.Duration
+	22, // 28: safefile.v1.SetCaptureScheduleRequest.keep:type_name -> safefile.v1.RestorePoints
+	21, // 29: safefile.v1.SetCaptureScheduleResponse.schedule:type_name -> safefile.v1.CaptureSchedule
+	21, // 30: safefile.v1.ListCaptureSchedulesResponse.schedules:type_name -> safefile.v1.CaptureSchedule
+	31, // 31: safefile.v1.ListCaptureSchedulesResponse.coverage:type_name -> safefile.v1.PathCoverage
+	32, // 32: safefile.v1.PathCoverage.trees:type_name -> safefile.v1.TreeCoverage
+	21, // 33: safefile.v1.TreeCoverage.schedule:type_name -> safefile.v1.CaptureSchedule
+	35, // 34: safefile.v1.TreeCoverage.capture_time:type_name -> google.protobuf.Timestamp
+	35, // 35: safefile.v1.TreeCoverage.oldest_restore_point_time:type_name -> google.protobuf.Timestamp
+	35, // 36: safefile.v1.TreeCoverage.newest_restore_point_time:type_name -> google.protobuf.Timestamp
+	3,  // 37: safefile.v1.CaptureService.StartCapture:input_type -> safefile.v1.StartCaptureRequest
+	9,  // 38: safefile.v1.CaptureService.GetCapture:input_type -> safefile.v1.GetCaptureRequest
+	11, // 39: safefile.v1.CaptureService.ListCaptures:input_type -> safefile.v1.ListCapturesRequest
+	13, // 40: safefile.v1.CaptureService.WatchCapture:input_type -> safefile.v1.WatchCaptureRequest
+	15, // 41: safefile.v1.CaptureService.CancelCapture:input_type -> safefile.v1.CancelCaptureRequest
+	17, // 42: safefile.v1.CaptureService.GetStatus:input_type -> safefile.v1.GetStatusRequest
+	23, // 43: safefile.v1.CaptureService.SetCaptureSchedule:input_type -> safefile.v1.SetCaptureScheduleRequest
+	25, // 44: safefile.v1.CaptureService.DeleteCaptureSchedule:input_type -> safefile.v1.DeleteCaptureScheduleRequest
+	27, // 45: safefile.v1.CaptureService.ListCaptureSchedules:input_type -> safefile.v1.ListCaptureSchedulesRequest
+	29, // 46: safefile.v1.CaptureService.CheckExcludes:input_type -> safefile.v1.CheckExcludesRequest
+	4,  // 47: safefile.v1.CaptureService.StartCapture:output_type -> safefile.v1.StartCaptureResponse
+	10, // 48: safefile.v1.CaptureService.GetCapture:output_type -> safefile.v1.GetCaptureResponse
+	12, // 49: safefile.v1.CaptureService.ListCaptures:output_type -> safefile.v1.ListCapturesResponse
+	14, // 50: safefile.v1.CaptureService.WatchCapture:output_type -> safefile.v1.WatchCaptureResponse
+	16, // 51: safefile.v1.CaptureService.CancelCapture:output_type -> safefile.v1.CancelCaptureResponse
+	20, // 52: safefile.v1.CaptureService.GetStatus:output_type -> safefile.v1.GetStatusResponse
+	24, // 53: safefile.v1.CaptureService.SetCaptureSchedule:output_type -> safefile.v1.SetCaptureScheduleResponse
+	26, // 54: safefile.v1.CaptureService.DeleteCaptureSchedule:output_type -> safefile.v1.DeleteCaptureScheduleResponse
+	28, // 55: safefile.v1.CaptureService.ListCaptureSchedules:output_type -> safefile.v1.ListCaptureSchedulesResponse
+	30, // 56: safefile.v1.CaptureService.CheckExcludes:output_type -> safefile.v1.CheckExcludesResponse
+	47, // [47:57] is the sub-list for method output_type
+	37, // [37:47] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_capture_service_proto_init() }
@@ -2492,13 +2808,14 @@ func file_safefile_v1_capture_service_proto_init() {
 		(*GetStatusResponse_Progress)(nil),
 		(*GetStatusResponse_Summary)(nil),
 	}
+	file_safefile_v1_capture_service_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_capture_service_proto_rawDesc), len(file_safefile_v1_capture_service_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   29,
+			NumEnums:      3,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

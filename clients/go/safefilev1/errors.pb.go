@@ -128,6 +128,11 @@ const (
 	// There is no tree job with that id (NOT_FOUND with ResourceInfo), or a tree job cannot go on. The batches that are
 	// done stay. Start a new job for the rest.
 	ErrorReason_ERROR_REASON_TREE_JOB ErrorReason = 65
+	// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
+	// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
+	// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `paths_failed`,
+	// `paths_left`, `hard_links_not_kept`, `nothing_selected`. The last three apply only to restores, undos and imports.
+	ErrorReason_ERROR_REASON_JOB_INCOMPLETE ErrorReason = 66
 	// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
 	// RetryInfo. Repeat with the same request_id.
 	ErrorReason_ERROR_REASON_INDEX_UNAVAILABLE ErrorReason = 80
@@ -154,7 +159,8 @@ const (
 	// replica.
 	ErrorReason_ERROR_REASON_REPLICA_DRAINING ErrorReason = 101
 	// The change may have been committed or not: the outcome is UNKNOWN, and so is the gRPC code. Repeat the call with
-	// the request_id in the metadata. Once the volume answers, that returns the result.
+	// the request_id in the metadata. Once the volume answers, that returns the result. The code is UNAVAILABLE
+	// when the replica hangs or stops and the request has a request_id, so that clients repeat it at another replica.
 	ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN ErrorReason = 102
 	// This server does not support the RPC, or one of its fields, yet. UNIMPLEMENTED. Do without it.
 	ErrorReason_ERROR_REASON_NOT_IMPLEMENTED ErrorReason = 103
@@ -190,6 +196,7 @@ var (
 		61:  "ERROR_REASON_RECOVERY_STATE",
 		62:  "ERROR_REASON_RECOVERY_CAPTURE",
 		65:  "ERROR_REASON_TREE_JOB",
+		66:  "ERROR_REASON_JOB_INCOMPLETE",
 		80:  "ERROR_REASON_INDEX_UNAVAILABLE",
 		81:  "ERROR_REASON_VOLUME_UNAVAILABLE",
 		82:  "ERROR_REASON_VOLUME_FULL",
@@ -228,6 +235,7 @@ var (
 		"ERROR_REASON_RECOVERY_STATE":      61,
 		"ERROR_REASON_RECOVERY_CAPTURE":    62,
 		"ERROR_REASON_TREE_JOB":            65,
+		"ERROR_REASON_JOB_INCOMPLETE":      66,
 		"ERROR_REASON_INDEX_UNAVAILABLE":   80,
 		"ERROR_REASON_VOLUME_UNAVAILABLE":  81,
 		"ERROR_REASON_VOLUME_FULL":         82,
@@ -273,7 +281,7 @@ var File_safefile_v1_errors_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xc2\t\n" +
+	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xe3\t\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19ERROR_REASON_PATH_INVALID\x10\x01\x12\x1f\n" +
@@ -300,7 +308,8 @@ const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\x1dERROR_REASON_RECOVERY_RESTORE\x10<\x12\x1f\n" +
 	"\x1bERROR_REASON_RECOVERY_STATE\x10=\x12!\n" +
 	"\x1dERROR_REASON_RECOVERY_CAPTURE\x10>\x12\x19\n" +
-	"\x15ERROR_REASON_TREE_JOB\x10A\x12\"\n" +
+	"\x15ERROR_REASON_TREE_JOB\x10A\x12\x1f\n" +
+	"\x1bERROR_REASON_JOB_INCOMPLETE\x10B\x12\"\n" +
 	"\x1eERROR_REASON_INDEX_UNAVAILABLE\x10P\x12#\n" +
 	"\x1fERROR_REASON_VOLUME_UNAVAILABLE\x10Q\x12\x1c\n" +
 	"\x18ERROR_REASON_VOLUME_FULL\x10R\x12!\n" +

@@ -33,7 +33,9 @@ type StatFileRequest struct {
 	// The path. Empty means the root directory.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// As in ListFilesRequest.
-	Verify        bool `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`
+	Verify bool `protobuf:"varint,3,opt,name=verify,proto3" json:"verify,omitempty"`
+	// Asks for `resolution` in place of `file`. The path need not exist. A replica before version 0.5 ignores it.
+	Resolve       *PathQuery `protobuf:"bytes,30,opt,name=resolve,proto3" json:"resolve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -89,12 +91,21 @@ func (x *StatFileRequest) GetVerify() bool {
 	return false
 }
 
+func (x *StatFileRequest) GetResolve() *PathQuery {
+	if x != nil {
+		return x.Resolve
+	}
+	return nil
+}
+
 // The entry at the path.
 type StatFileResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The entry. A symbolic link is described itself, and not followed. For a FIFO, socket or device the call fails with
 	// PATH_INVALID; ListFiles lists these.
-	File          *FileInfo `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	File *FileInfo `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	// Set with `resolve`.
+	Resolution    *PathResolution `protobuf:"bytes,30,opt,name=resolution,proto3" json:"resolution,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +143,13 @@ func (*StatFileResponse) Descriptor() ([]byte, []int) {
 func (x *StatFileResponse) GetFile() *FileInfo {
 	if x != nil {
 		return x.File
+	}
+	return nil
+}
+
+func (x *StatFileResponse) GetResolution() *PathResolution {
+	if x != nil {
+		return x.Resolution
 	}
 	return nil
 }
@@ -3549,7 +3567,9 @@ type WatchFilesResponse struct {
 	//	*WatchFilesResponse_Change
 	//	*WatchFilesResponse_Gap
 	//	*WatchFilesResponse_Heartbeat
-	Event         isWatchFilesResponse_Event `protobuf_oneof:"event"`
+	Event isWatchFilesResponse_Event `protobuf_oneof:"event"`
+	// In the first event: what the watch does not reach, such as the releases of a deployed path. For people.
+	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3625,6 +3645,13 @@ func (x *WatchFilesResponse) GetHeartbeat() *WatchHeartbeat {
 	return nil
 }
 
+func (x *WatchFilesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type isWatchFilesResponse_Event interface {
 	isWatchFilesResponse_Event()
 }
@@ -3650,17 +3677,151 @@ func (*WatchFilesResponse_Gap) isWatchFilesResponse_Event() {}
 
 func (*WatchFilesResponse_Heartbeat) isWatchFilesResponse_Event() {}
 
+// Asks where the files of a path lie.
+type PathQuery struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset means now.
+	Point         *Point `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathQuery) Reset() {
+	*x = PathQuery{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathQuery) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathQuery) ProtoMessage() {}
+
+func (x *PathQuery) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathQuery.ProtoReflect.Descriptor instead.
+func (*PathQuery) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *PathQuery) GetPoint() *Point {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+// Where the files of a path lie. A deployed path is a link `PATH` to `PATH.releases/N`, or a path below that link.
+// Reads, captures, snapshots, exports and restores of it work on the release, and need their rights for both paths.
+// The service follows no other link, and no link in a write.
+type PathResolution struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The symbolic link at or above the path. Empty for none, and for one that the caller may not read.
+	LinkPath string `protobuf:"bytes,1,opt,name=link_path,json=linkPath,proto3" json:"link_path,omitempty"`
+	// Its target.
+	LinkTarget []byte `protobuf:"bytes,2,opt,name=link_target,json=linkTarget,proto3" json:"link_target,omitempty"`
+	// The release that the link leads to now. Zero for a link that no deploy has made.
+	CurrentRelease int64 `protobuf:"varint,3,opt,name=current_release,json=currentRelease,proto3" json:"current_release,omitempty"`
+	// The path within the release that was served at the point. Empty if the point has no files of a release.
+	ReleasePath string `protobuf:"bytes,4,opt,name=release_path,json=releasePath,proto3" json:"release_path,omitempty"`
+	// For people: what a call misses that acts on the link itself.
+	LinkWarning   string `protobuf:"bytes,5,opt,name=link_warning,json=linkWarning,proto3" json:"link_warning,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PathResolution) Reset() {
+	*x = PathResolution{}
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PathResolution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PathResolution) ProtoMessage() {}
+
+func (x *PathResolution) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_file_ops_service_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PathResolution.ProtoReflect.Descriptor instead.
+func (*PathResolution) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_file_ops_service_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *PathResolution) GetLinkPath() string {
+	if x != nil {
+		return x.LinkPath
+	}
+	return ""
+}
+
+func (x *PathResolution) GetLinkTarget() []byte {
+	if x != nil {
+		return x.LinkTarget
+	}
+	return nil
+}
+
+func (x *PathResolution) GetCurrentRelease() int64 {
+	if x != nil {
+		return x.CurrentRelease
+	}
+	return 0
+}
+
+func (x *PathResolution) GetReleasePath() string {
+	if x != nil {
+		return x.ReleasePath
+	}
+	return ""
+}
+
+func (x *PathResolution) GetLinkWarning() string {
+	if x != nil {
+		return x.LinkWarning
+	}
+	return ""
+}
+
 var File_safefile_v1_file_ops_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/file_ops_service.proto\x12\vsafefile.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\"U\n" +
+	"\"safefile/v1/file_ops_service.proto\x12\vsafefile.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\"\x87\x01\n" +
 	"\x0fStatFileRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
-	"\x06verify\x18\x03 \x01(\bR\x06verify\"=\n" +
+	"\x06verify\x18\x03 \x01(\bR\x06verify\x120\n" +
+	"\aresolve\x18\x1e \x01(\v2\x16.safefile.v1.PathQueryR\aresolve\"z\n" +
 	"\x10StatFileResponse\x12)\n" +
-	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\"\xb0\x01\n" +
+	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x12;\n" +
+	"\n" +
+	"resolution\x18\x1e \x01(\v2\x1b.safefile.v1.PathResolutionR\n" +
+	"resolution\"\xb0\x01\n" +
 	"\x10ListFilesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1c\n" +
@@ -3910,13 +4071,23 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"event_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\n" +
 	"\n" +
 	"\bWatchGap\"\x10\n" +
-	"\x0eWatchHeartbeat\"\xdb\x01\n" +
+	"\x0eWatchHeartbeat\"\xf7\x01\n" +
 	"\x12WatchFilesResponse\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x121\n" +
 	"\x06change\x18\x02 \x01(\v2\x17.safefile.v1.FileChangeH\x00R\x06change\x12)\n" +
 	"\x03gap\x18\x03 \x01(\v2\x15.safefile.v1.WatchGapH\x00R\x03gap\x12;\n" +
-	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeatB\a\n" +
-	"\x05event2\xd9\n" +
+	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeat\x12\x1a\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarningsB\a\n" +
+	"\x05event\"5\n" +
+	"\tPathQuery\x12(\n" +
+	"\x05point\x18\x01 \x01(\v2\x12.safefile.v1.PointR\x05point\"\xbd\x01\n" +
+	"\x0ePathResolution\x12\x1b\n" +
+	"\tlink_path\x18\x01 \x01(\tR\blinkPath\x12\x1f\n" +
+	"\vlink_target\x18\x02 \x01(\fR\n" +
+	"linkTarget\x12'\n" +
+	"\x0fcurrent_release\x18\x03 \x01(\x03R\x0ecurrentRelease\x12!\n" +
+	"\frelease_path\x18\x04 \x01(\tR\vreleasePath\x12!\n" +
+	"\flink_warning\x18\x05 \x01(\tR\vlinkWarning2\xd9\n" +
 	"\n" +
 	"\x0eFileOpsService\x12G\n" +
 	"\bStatFile\x12\x1c.safefile.v1.StatFileRequest\x1a\x1d.safefile.v1.StatFileResponse\x12J\n" +
@@ -3955,7 +4126,7 @@ func file_safefile_v1_file_ops_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_file_ops_service_proto_rawDescData
 }
 
-var file_safefile_v1_file_ops_service_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_safefile_v1_file_ops_service_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_safefile_v1_file_ops_service_proto_goTypes = []any{
 	(*StatFileRequest)(nil),            // 0: safefile.v1.StatFileRequest
 	(*StatFileResponse)(nil),           // 1: safefile.v1.StatFileResponse
@@ -4007,131 +4178,137 @@ var file_safefile_v1_file_ops_service_proto_goTypes = []any{
 	(*WatchGap)(nil),                   // 47: safefile.v1.WatchGap
 	(*WatchHeartbeat)(nil),             // 48: safefile.v1.WatchHeartbeat
 	(*WatchFilesResponse)(nil),         // 49: safefile.v1.WatchFilesResponse
-	nil,                                // 50: safefile.v1.SetAttributesRequest.SetXattrsEntry
-	nil,                                // 51: safefile.v1.TransactionAttributes.SetXattrsEntry
-	(*FileInfo)(nil),                   // 52: safefile.v1.FileInfo
-	(FileType)(0),                      // 53: safefile.v1.FileType
-	(*ContentHeader)(nil),              // 54: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),               // 55: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),             // 56: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),            // 57: safefile.v1.MutationOptions
-	(*timestamppb.Timestamp)(nil),      // 58: google.protobuf.Timestamp
-	(*MutationResult)(nil),             // 59: safefile.v1.MutationResult
-	(*status.Status)(nil),              // 60: google.rpc.Status
-	(*Precondition)(nil),               // 61: safefile.v1.Precondition
-	(*Revision)(nil),                   // 62: safefile.v1.Revision
+	(*PathQuery)(nil),                  // 50: safefile.v1.PathQuery
+	(*PathResolution)(nil),             // 51: safefile.v1.PathResolution
+	nil,                                // 52: safefile.v1.SetAttributesRequest.SetXattrsEntry
+	nil,                                // 53: safefile.v1.TransactionAttributes.SetXattrsEntry
+	(*FileInfo)(nil),                   // 54: safefile.v1.FileInfo
+	(FileType)(0),                      // 55: safefile.v1.FileType
+	(*ContentHeader)(nil),              // 56: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),               // 57: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),             // 58: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),            // 59: safefile.v1.MutationOptions
+	(*timestamppb.Timestamp)(nil),      // 60: google.protobuf.Timestamp
+	(*MutationResult)(nil),             // 61: safefile.v1.MutationResult
+	(*status.Status)(nil),              // 62: google.rpc.Status
+	(*Precondition)(nil),               // 63: safefile.v1.Precondition
+	(*Revision)(nil),                   // 64: safefile.v1.Revision
+	(*Point)(nil),                      // 65: safefile.v1.Point
 }
 var file_safefile_v1_file_ops_service_proto_depIdxs = []int32{
-	52, // 0: safefile.v1.StatFileResponse.file:type_name -> safefile.v1.FileInfo
-	53, // 1: safefile.v1.LeftOutEntry.type:type_name -> safefile.v1.FileType
-	52, // 2: safefile.v1.ListFilesResponse.files:type_name -> safefile.v1.FileInfo
-	3,  // 3: safefile.v1.ListFilesResponse.left_out:type_name -> safefile.v1.LeftOutEntry
-	54, // 4: safefile.v1.ReadFileResponse.header:type_name -> safefile.v1.ContentHeader
-	55, // 5: safefile.v1.ReadFileResponse.chunk:type_name -> safefile.v1.ContentChunk
-	56, // 6: safefile.v1.ReadFileResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	57, // 7: safefile.v1.WriteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	58, // 8: safefile.v1.WriteFileRequest.update_time:type_name -> google.protobuf.Timestamp
-	59, // 9: safefile.v1.WriteFileResponse.result:type_name -> safefile.v1.MutationResult
-	7,  // 10: safefile.v1.WriteFilesRequest.write:type_name -> safefile.v1.WriteFileRequest
-	7,  // 11: safefile.v1.WriteFilesRequest.writes:type_name -> safefile.v1.WriteFileRequest
-	59, // 12: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
-	60, // 13: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
-	10, // 14: safefile.v1.WriteFilesResponse.answers:type_name -> safefile.v1.WriteFilesResponse
-	57, // 15: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
-	58, // 16: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
-	11, // 17: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
-	55, // 18: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
-	59, // 19: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 20: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 21: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 22: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
-	16, // 23: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
-	59, // 24: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 25: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 26: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 27: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 28: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	59, // 29: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
-	62, // 30: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
-	57, // 31: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
-	61, // 32: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	59, // 33: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 34: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 35: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 36: safefile.v1.MakeLinkRequest.options:type_name -> safefile.v1.MutationOptions
-	58, // 37: safefile.v1.MakeLinkRequest.update_time:type_name -> google.protobuf.Timestamp
-	59, // 38: safefile.v1.MakeLinkResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 39: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 40: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
-	57, // 41: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
-	58, // 42: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
-	50, // 43: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
-	59, // 44: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
-	58, // 45: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
-	16, // 46: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
-	61, // 47: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
-	61, // 48: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
-	58, // 49: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
-	51, // 50: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
-	61, // 51: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
-	33, // 52: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
-	34, // 53: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
-	35, // 54: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
-	36, // 55: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
-	37, // 56: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
-	38, // 57: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
-	39, // 58: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
-	40, // 59: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
-	57, // 60: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
-	41, // 61: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
-	52, // 62: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
-	62, // 63: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
-	59, // 64: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
-	43, // 65: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
-	62, // 66: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
-	58, // 67: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
-	46, // 68: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
-	47, // 69: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
-	48, // 70: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
-	0,  // 71: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
-	2,  // 72: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
-	5,  // 73: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
-	7,  // 74: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
-	9,  // 75: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
-	12, // 76: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
-	14, // 77: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
-	17, // 78: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
-	19, // 79: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
-	21, // 80: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
-	23, // 81: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
-	25, // 82: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
-	27, // 83: safefile.v1.FileOpsService.MakeLink:input_type -> safefile.v1.MakeLinkRequest
-	29, // 84: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
-	31, // 85: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
-	42, // 86: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
-	45, // 87: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
-	1,  // 88: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
-	4,  // 89: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
-	6,  // 90: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
-	8,  // 91: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
-	10, // 92: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
-	13, // 93: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
-	15, // 94: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
-	18, // 95: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
-	20, // 96: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
-	22, // 97: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
-	24, // 98: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
-	26, // 99: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
-	28, // 100: safefile.v1.FileOpsService.MakeLink:output_type -> safefile.v1.MakeLinkResponse
-	30, // 101: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
-	32, // 102: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
-	44, // 103: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
-	49, // 104: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
-	88, // [88:105] is the sub-list for method output_type
-	71, // [71:88] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	50, // 0: safefile.v1.StatFileRequest.resolve:type_name -> safefile.v1.PathQuery
+	54, // 1: safefile.v1.StatFileResponse.file:type_name -> safefile.v1.FileInfo
+	51, // 2: safefile.v1.StatFileResponse.resolution:type_name -> safefile.v1.PathResolution
+	55, // 3: safefile.v1.LeftOutEntry.type:type_name -> safefile.v1.FileType
+	54, // 4: safefile.v1.ListFilesResponse.files:type_name -> safefile.v1.FileInfo
+	3,  // 5: safefile.v1.ListFilesResponse.left_out:type_name -> safefile.v1.LeftOutEntry
+	56, // 6: safefile.v1.ReadFileResponse.header:type_name -> safefile.v1.ContentHeader
+	57, // 7: safefile.v1.ReadFileResponse.chunk:type_name -> safefile.v1.ContentChunk
+	58, // 8: safefile.v1.ReadFileResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	59, // 9: safefile.v1.WriteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	60, // 10: safefile.v1.WriteFileRequest.update_time:type_name -> google.protobuf.Timestamp
+	61, // 11: safefile.v1.WriteFileResponse.result:type_name -> safefile.v1.MutationResult
+	7,  // 12: safefile.v1.WriteFilesRequest.write:type_name -> safefile.v1.WriteFileRequest
+	7,  // 13: safefile.v1.WriteFilesRequest.writes:type_name -> safefile.v1.WriteFileRequest
+	61, // 14: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
+	62, // 15: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
+	10, // 16: safefile.v1.WriteFilesResponse.answers:type_name -> safefile.v1.WriteFilesResponse
+	59, // 17: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
+	60, // 18: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
+	11, // 19: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
+	57, // 20: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
+	61, // 21: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 22: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
+	61, // 23: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 24: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
+	16, // 25: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
+	61, // 26: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 27: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	61, // 28: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 29: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
+	63, // 30: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	61, // 31: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
+	64, // 32: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
+	59, // 33: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
+	63, // 34: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	61, // 35: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 36: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
+	61, // 37: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 38: safefile.v1.MakeLinkRequest.options:type_name -> safefile.v1.MutationOptions
+	60, // 39: safefile.v1.MakeLinkRequest.update_time:type_name -> google.protobuf.Timestamp
+	61, // 40: safefile.v1.MakeLinkResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 41: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
+	61, // 42: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 43: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
+	60, // 44: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
+	52, // 45: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
+	61, // 46: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
+	60, // 47: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
+	16, // 48: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
+	63, // 49: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
+	63, // 50: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
+	60, // 51: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
+	53, // 52: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
+	63, // 53: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
+	33, // 54: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
+	34, // 55: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
+	35, // 56: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
+	36, // 57: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
+	37, // 58: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
+	38, // 59: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
+	39, // 60: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
+	40, // 61: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
+	59, // 62: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
+	41, // 63: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
+	54, // 64: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
+	64, // 65: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
+	61, // 66: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
+	43, // 67: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
+	64, // 68: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
+	60, // 69: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
+	46, // 70: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
+	47, // 71: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
+	48, // 72: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
+	65, // 73: safefile.v1.PathQuery.point:type_name -> safefile.v1.Point
+	0,  // 74: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
+	2,  // 75: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
+	5,  // 76: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
+	7,  // 77: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
+	9,  // 78: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
+	12, // 79: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
+	14, // 80: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
+	17, // 81: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
+	19, // 82: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
+	21, // 83: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
+	23, // 84: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
+	25, // 85: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
+	27, // 86: safefile.v1.FileOpsService.MakeLink:input_type -> safefile.v1.MakeLinkRequest
+	29, // 87: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
+	31, // 88: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
+	42, // 89: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
+	45, // 90: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
+	1,  // 91: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
+	4,  // 92: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
+	6,  // 93: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
+	8,  // 94: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
+	10, // 95: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
+	13, // 96: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
+	15, // 97: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
+	18, // 98: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
+	20, // 99: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
+	22, // 100: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
+	24, // 101: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
+	26, // 102: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
+	28, // 103: safefile.v1.FileOpsService.MakeLink:output_type -> safefile.v1.MakeLinkResponse
+	30, // 104: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
+	32, // 105: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
+	44, // 106: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
+	49, // 107: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
+	91, // [91:108] is the sub-list for method output_type
+	74, // [74:91] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_file_ops_service_proto_init() }
@@ -4181,7 +4358,7 @@ func file_safefile_v1_file_ops_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_file_ops_service_proto_rawDesc), len(file_safefile_v1_file_ops_service_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

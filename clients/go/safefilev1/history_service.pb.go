@@ -650,7 +650,10 @@ type ListDeletedRequest struct {
 	// The most entries of a page. Zero means 100; more than 1,000 means 1,000.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
+	// A replica before version 0.5 ignores it.
+	Summarize     bool `protobuf:"varint,30,opt,name=summarize,proto3" json:"summarize,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -718,6 +721,13 @@ func (x *ListDeletedRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListDeletedRequest) GetSummarize() bool {
+	if x != nil {
+		return x.Summarize
+	}
+	return false
 }
 
 // A path that is gone.
@@ -801,6 +811,8 @@ type ListDeletedResponse struct {
 	Entries []*DeletedEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The `page_token` for the next page. Empty means that this was the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Set with `summarize`.
+	Summary       *DeletionSummary `protobuf:"bytes,30,opt,name=summary,proto3" json:"summary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -847,6 +859,13 @@ func (x *ListDeletedResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ListDeletedResponse) GetSummary() *DeletionSummary {
+	if x != nil {
+		return x.Summary
+	}
+	return nil
 }
 
 // The tree whose operations to list.
@@ -1657,6 +1676,80 @@ func (x *GetUsageResponse) GetLeftOut() int64 {
 	return 0
 }
 
+// How to bring back a deleted file or directory.
+type DeletionSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the path was last a file or link. UndeleteFile brings it back, and no other field is set.
+	File *DeletedEntry `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
+	// The `as_of_time` that restores the directory as it was before its deletion.
+	RestoreTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=restore_time,json=restoreTime,proto3" json:"restore_time,omitempty"`
+	// How many files were deleted before that time, and so do not come back.
+	FilesDeletedEarlier int64 `protobuf:"varint,3,opt,name=files_deleted_earlier,json=filesDeletedEarlier,proto3" json:"files_deleted_earlier,omitempty"`
+	// Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
+	// restore each of these times in this order, with the policy NEVER. At most five.
+	EarlierTimes  []*timestamppb.Timestamp `protobuf:"bytes,4,rep,name=earlier_times,json=earlierTimes,proto3" json:"earlier_times,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletionSummary) Reset() {
+	*x = DeletionSummary{}
+	mi := &file_safefile_v1_history_service_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletionSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletionSummary) ProtoMessage() {}
+
+func (x *DeletionSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_history_service_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletionSummary.ProtoReflect.Descriptor instead.
+func (*DeletionSummary) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_history_service_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *DeletionSummary) GetFile() *DeletedEntry {
+	if x != nil {
+		return x.File
+	}
+	return nil
+}
+
+func (x *DeletionSummary) GetRestoreTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RestoreTime
+	}
+	return nil
+}
+
+func (x *DeletionSummary) GetFilesDeletedEarlier() int64 {
+	if x != nil {
+		return x.FilesDeletedEarlier
+	}
+	return 0
+}
+
+func (x *DeletionSummary) GetEarlierTimes() []*timestamppb.Timestamp {
+	if x != nil {
+		return x.EarlierTimes
+	}
+	return nil
+}
+
 var File_safefile_v1_history_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_history_service_proto_rawDesc = "" +
@@ -1701,22 +1794,24 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\x9a\x01\n" +
+	"\x04part\"\xb8\x01\n" +
 	"\x12ListDeletedRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1c\n" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"\xab\x01\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x1c\n" +
+	"\tsummarize\x18\x1e \x01(\bR\tsummarize\"\xab\x01\n" +
 	"\fDeletedEntry\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12)\n" +
 	"\x04type\x18\x02 \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12)\n" +
 	"\x04last\x18\x03 \x01(\v2\x15.safefile.v1.RevisionR\x04last\x121\n" +
-	"\bdeletion\x18\x04 \x01(\v2\x15.safefile.v1.RevisionR\bdeletion\"r\n" +
+	"\bdeletion\x18\x04 \x01(\v2\x15.safefile.v1.RevisionR\bdeletion\"\xaa\x01\n" +
 	"\x13ListDeletedResponse\x123\n" +
 	"\aentries\x18\x01 \x03(\v2\x19.safefile.v1.DeletedEntryR\aentries\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x7f\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x126\n" +
+	"\asummary\x18\x1e \x01(\v2\x1c.safefile.v1.DeletionSummaryR\asummary\"\x7f\n" +
 	"\x15ListOperationsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
@@ -1792,7 +1887,12 @@ const file_safefile_v1_history_service_proto_rawDesc = "" +
 	"\vstore_bytes\x18\x02 \x01(\x03H\x00R\n" +
 	"storeBytes\x88\x01\x01\x12\x19\n" +
 	"\bleft_out\x18\x03 \x01(\x03R\aleftOutB\x0e\n" +
-	"\f_store_bytes*\xae\x01\n" +
+	"\f_store_bytes\"\xf4\x01\n" +
+	"\x0fDeletionSummary\x12-\n" +
+	"\x04file\x18\x01 \x01(\v2\x19.safefile.v1.DeletedEntryR\x04file\x12=\n" +
+	"\frestore_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vrestoreTime\x122\n" +
+	"\x15files_deleted_earlier\x18\x03 \x01(\x03R\x13filesDeletedEarlier\x12?\n" +
+	"\rearlier_times\x18\x04 \x03(\v2\x1a.google.protobuf.TimestampR\fearlierTimes*\xae\x01\n" +
 	"\bDiffKind\x12\x19\n" +
 	"\x15DIFF_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fDIFF_KIND_ADDED\x10\x01\x12\x15\n" +
@@ -1824,7 +1924,7 @@ func file_safefile_v1_history_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_history_service_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_v1_history_service_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_safefile_v1_history_service_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_safefile_v1_history_service_proto_goTypes = []any{
 	(DiffKind)(0),                  // 0: safefile.v1.DiffKind
 	(*PathNote)(nil),               // 1: safefile.v1.PathNote
@@ -1847,64 +1947,69 @@ var file_safefile_v1_history_service_proto_goTypes = []any{
 	(*GetUsageRequest)(nil),        // 18: safefile.v1.GetUsageRequest
 	(*PathUsage)(nil),              // 19: safefile.v1.PathUsage
 	(*GetUsageResponse)(nil),       // 20: safefile.v1.GetUsageResponse
-	nil,                            // 21: safefile.v1.LoggedOperation.LabelsEntry
-	(*Point)(nil),                  // 22: safefile.v1.Point
-	(*FileInfo)(nil),               // 23: safefile.v1.FileInfo
-	(*ContentHeader)(nil),          // 24: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 25: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 26: safefile.v1.ContentTrailer
-	(FileType)(0),                  // 27: safefile.v1.FileType
-	(*Revision)(nil),               // 28: safefile.v1.Revision
-	(RevisionKind)(0),              // 29: safefile.v1.RevisionKind
-	(*timestamppb.Timestamp)(nil),  // 30: google.protobuf.Timestamp
+	(*DeletionSummary)(nil),        // 21: safefile.v1.DeletionSummary
+	nil,                            // 22: safefile.v1.LoggedOperation.LabelsEntry
+	(*Point)(nil),                  // 23: safefile.v1.Point
+	(*FileInfo)(nil),               // 24: safefile.v1.FileInfo
+	(*ContentHeader)(nil),          // 25: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 26: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 27: safefile.v1.ContentTrailer
+	(FileType)(0),                  // 28: safefile.v1.FileType
+	(*Revision)(nil),               // 29: safefile.v1.Revision
+	(RevisionKind)(0),              // 30: safefile.v1.RevisionKind
+	(*timestamppb.Timestamp)(nil),  // 31: google.protobuf.Timestamp
 }
 var file_safefile_v1_history_service_proto_depIdxs = []int32{
-	22, // 0: safefile.v1.StatPastRequest.point:type_name -> safefile.v1.Point
-	23, // 1: safefile.v1.StatPastResponse.file:type_name -> safefile.v1.FileInfo
-	22, // 2: safefile.v1.ListPastRequest.point:type_name -> safefile.v1.Point
-	23, // 3: safefile.v1.ListPastResponse.files:type_name -> safefile.v1.FileInfo
+	23, // 0: safefile.v1.StatPastRequest.point:type_name -> safefile.v1.Point
+	24, // 1: safefile.v1.StatPastResponse.file:type_name -> safefile.v1.FileInfo
+	23, // 2: safefile.v1.ListPastRequest.point:type_name -> safefile.v1.Point
+	24, // 3: safefile.v1.ListPastResponse.files:type_name -> safefile.v1.FileInfo
 	1,  // 4: safefile.v1.ListPastResponse.unknown:type_name -> safefile.v1.PathNote
 	1,  // 5: safefile.v1.ListPastResponse.notes:type_name -> safefile.v1.PathNote
-	22, // 6: safefile.v1.ReadPastRequest.point:type_name -> safefile.v1.Point
-	24, // 7: safefile.v1.ReadPastResponse.header:type_name -> safefile.v1.ContentHeader
-	25, // 8: safefile.v1.ReadPastResponse.chunk:type_name -> safefile.v1.ContentChunk
-	26, // 9: safefile.v1.ReadPastResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	27, // 10: safefile.v1.DeletedEntry.type:type_name -> safefile.v1.FileType
-	28, // 11: safefile.v1.DeletedEntry.last:type_name -> safefile.v1.Revision
-	28, // 12: safefile.v1.DeletedEntry.deletion:type_name -> safefile.v1.Revision
+	23, // 6: safefile.v1.ReadPastRequest.point:type_name -> safefile.v1.Point
+	25, // 7: safefile.v1.ReadPastResponse.header:type_name -> safefile.v1.ContentHeader
+	26, // 8: safefile.v1.ReadPastResponse.chunk:type_name -> safefile.v1.ContentChunk
+	27, // 9: safefile.v1.ReadPastResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	28, // 10: safefile.v1.DeletedEntry.type:type_name -> safefile.v1.FileType
+	29, // 11: safefile.v1.DeletedEntry.last:type_name -> safefile.v1.Revision
+	29, // 12: safefile.v1.DeletedEntry.deletion:type_name -> safefile.v1.Revision
 	9,  // 13: safefile.v1.ListDeletedResponse.entries:type_name -> safefile.v1.DeletedEntry
-	29, // 14: safefile.v1.KindCount.kind:type_name -> safefile.v1.RevisionKind
-	30, // 15: safefile.v1.LoggedOperation.create_time:type_name -> google.protobuf.Timestamp
-	21, // 16: safefile.v1.LoggedOperation.labels:type_name -> safefile.v1.LoggedOperation.LabelsEntry
-	12, // 17: safefile.v1.LoggedOperation.kinds:type_name -> safefile.v1.KindCount
-	28, // 18: safefile.v1.LoggedOperation.revisions:type_name -> safefile.v1.Revision
-	13, // 19: safefile.v1.ListOperationsResponse.operations:type_name -> safefile.v1.LoggedOperation
-	22, // 20: safefile.v1.DiffTreeRequest.base:type_name -> safefile.v1.Point
-	22, // 21: safefile.v1.DiffTreeRequest.target:type_name -> safefile.v1.Point
-	0,  // 22: safefile.v1.DiffEntry.kind:type_name -> safefile.v1.DiffKind
-	23, // 23: safefile.v1.DiffEntry.base:type_name -> safefile.v1.FileInfo
-	23, // 24: safefile.v1.DiffEntry.target:type_name -> safefile.v1.FileInfo
-	16, // 25: safefile.v1.DiffTreeResponse.entries:type_name -> safefile.v1.DiffEntry
-	19, // 26: safefile.v1.GetUsageResponse.usages:type_name -> safefile.v1.PathUsage
-	2,  // 27: safefile.v1.HistoryService.StatPast:input_type -> safefile.v1.StatPastRequest
-	4,  // 28: safefile.v1.HistoryService.ListPast:input_type -> safefile.v1.ListPastRequest
-	6,  // 29: safefile.v1.HistoryService.ReadPast:input_type -> safefile.v1.ReadPastRequest
-	8,  // 30: safefile.v1.HistoryService.ListDeleted:input_type -> safefile.v1.ListDeletedRequest
-	11, // 31: safefile.v1.HistoryService.ListOperations:input_type -> safefile.v1.ListOperationsRequest
-	15, // 32: safefile.v1.HistoryService.DiffTree:input_type -> safefile.v1.DiffTreeRequest
-	18, // 33: safefile.v1.HistoryService.GetUsage:input_type -> safefile.v1.GetUsageRequest
-	3,  // 34: safefile.v1.HistoryService.StatPast:output_type -> safefile.v1.StatPastResponse
-	5,  // 35: safefile.v1.HistoryService.ListPast:output_type -> safefile.v1.ListPastResponse
-	7,  // 36: safefile.v1.HistoryService.ReadPast:output_type -> safefile.v1.ReadPastResponse
-	10, // 37: safefile.v1.HistoryService.ListDeleted:output_type -> safefile.v1.ListDeletedResponse
-	14, // 38: safefile.v1.HistoryService.ListOperations:output_type -> safefile.v1.ListOperationsResponse
-	17, // 39: safefile.v1.HistoryService.DiffTree:output_type -> safefile.v1.DiffTreeResponse
-	20, // 40: safefile.v1.HistoryService.GetUsage:output_type -> safefile.v1.GetUsageResponse
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 14: safefile.v1.ListDeletedResponse.summary:type_name -> safefile.v1.DeletionSummary
+	30, // 15: safefile.v1.KindCount.kind:type_name -> safefile.v1.RevisionKind
+	31, // 16: safefile.v1.LoggedOperation.create_time:type_name -> google.protobuf.Timestamp
+	22, // 17: safefile.v1.LoggedOperation.labels:type_name -> safefile.v1.LoggedOperation.LabelsEntry
+	12, // 18: safefile.v1.LoggedOperation.kinds:type_name -> safefile.v1.KindCount
+	29, // 19: safefile.v1.LoggedOperation.revisions:type_name -> safefile.v1.Revision
+	13, // 20: safefile.v1.ListOperationsResponse.operations:type_name -> safefile.v1.LoggedOperation
+	23, // 21: safefile.v1.DiffTreeRequest.base:type_name -> safefile.v1.Point
+	23, // 22: safefile.v1.DiffTreeRequest.target:type_name -> safefile.v1.Point
+	0,  // 23: safefile.v1.DiffEntry.kind:type_name -> safefile.v1.DiffKind
+	24, // 24: safefile.v1.DiffEntry.base:type_name -> safefile.v1.FileInfo
+	24, // 25: safefile.v1.DiffEntry.target:type_name -> safefile.v1.FileInfo
+	16, // 26: safefile.v1.DiffTreeResponse.entries:type_name -> safefile.v1.DiffEntry
+	19, // 27: safefile.v1.GetUsageResponse.usages:type_name -> safefile.v1.PathUsage
+	9,  // 28: safefile.v1.DeletionSummary.file:type_name -> safefile.v1.DeletedEntry
+	31, // 29: safefile.v1.DeletionSummary.restore_time:type_name -> google.protobuf.Timestamp
+	31, // 30: safefile.v1.DeletionSummary.earlier_times:type_name -> google.protobuf.Timestamp
+	2,  // 31: safefile.v1.HistoryService.StatPast:input_type -> safefile.v1.StatPastRequest
+	4,  // 32: safefile.v1.HistoryService.ListPast:input_type -> safefile.v1.ListPastRequest
+	6,  // 33: safefile.v1.HistoryService.ReadPast:input_type -> safefile.v1.ReadPastRequest
+	8,  // 34: safefile.v1.HistoryService.ListDeleted:input_type -> safefile.v1.ListDeletedRequest
+	11, // 35: safefile.v1.HistoryService.ListOperations:input_type -> safefile.v1.ListOperationsRequest
+	15, // 36: safefile.v1.HistoryService.DiffTree:input_type -> safefile.v1.DiffTreeRequest
+	18, // 37: safefile.v1.HistoryService.GetUsage:input_type -> safefile.v1.GetUsageRequest
+	3,  // 38: safefile.v1.HistoryService.StatPast:output_type -> safefile.v1.StatPastResponse
+	5,  // 39: safefile.v1.HistoryService.ListPast:output_type -> safefile.v1.ListPastResponse
+	7,  // 40: safefile.v1.HistoryService.ReadPast:output_type -> safefile.v1.ReadPastResponse
+	10, // 41: safefile.v1.HistoryService.ListDeleted:output_type -> safefile.v1.ListDeletedResponse
+	14, // 42: safefile.v1.HistoryService.ListOperations:output_type -> safefile.v1.ListOperationsResponse
+	17, // 43: safefile.v1.HistoryService.DiffTree:output_type -> safefile.v1.DiffTreeResponse
+	20, // 44: safefile.v1.HistoryService.GetUsage:output_type -> safefile.v1.GetUsageResponse
+	38, // [38:45] is the sub-list for method output_type
+	31, // [31:38] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_history_service_proto_init() }
@@ -1927,7 +2032,7 @@ func file_safefile_v1_history_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_history_service_proto_rawDesc), len(file_safefile_v1_history_service_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   21,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -98,9 +98,10 @@ const (
 	RestoreState_RESTORE_STATE_PENDING RestoreState = 1
 	// It searches for files to restore, and restores them.
 	RestoreState_RESTORE_STATE_RUNNING RestoreState = 2
-	// It has ended, and every selected file is restored.
+	// It has ended, and no file has failed. Only `complete` in the progress says that all was done.
 	RestoreState_RESTORE_STATE_SUCCEEDED RestoreState = 3
-	// It has ended. Some files are restored; others failed and are as they were. The items say which.
+	// It has ended. Some files are restored; others failed, or an undo has left them alone, and they are as they were.
+	// The items say which.
 	RestoreState_RESTORE_STATE_PARTIALLY_FAILED RestoreState = 4
 	// It ended early, for the reason in `error`. Files that it had not reached are as they were.
 	RestoreState_RESTORE_STATE_FAILED RestoreState = 5
@@ -1501,7 +1502,8 @@ type StartRestoreRequest struct {
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The path of the file, or with `tree` of the directory. It need not exist now. With `tree`, empty means the whole
-	// volume.
+	// volume. For a deployed path, the job restores the release of the point, and switches the link to it if no file has
+	// failed or was left. A path below the link is restored into the current release.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Restores everything at and below `path`. Without this, one file.
 	Tree bool `protobuf:"varint,3,opt,name=tree,proto3" json:"tree,omitempty"`
@@ -1807,7 +1809,9 @@ type StartRestoreResponse struct {
 	// The request id: the caller's, or the one that the server made.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The W3C trace id, 32 lower-case hex digits.
-	TraceId       string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	TraceId string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// For people: the snapshot may hold damage, or has only the link of a deployed path.
+	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1870,6 +1874,13 @@ func (x *StartRestoreResponse) GetTraceId() string {
 	return ""
 }
 
+func (x *StartRestoreResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // The progress of a restore. Counts never fall, even when another replica takes over.
 type RestoreProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1924,9 +1935,19 @@ type RestoreProgress struct {
 	// How many directories lack the time that they should get, because they belong to another user than the service's.
 	DirectoryTimesNotKept int64 `protobuf:"varint,42,opt,name=directory_times_not_kept,json=directoryTimesNotKept,proto3" json:"directory_times_not_kept,omitempty"`
 	// Up to three of those.
-	UndatedPaths  []string `protobuf:"bytes,43,rep,name=undated_paths,json=undatedPaths,proto3" json:"undated_paths,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	UndatedPaths []string `protobuf:"bytes,43,rep,name=undated_paths,json=undatedPaths,proto3" json:"undated_paths,omitempty"`
+	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+	// nor `incomplete_error`.
+	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
+	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
+	// For a progress bar: `files_done`, plus the files that a transaction has staged and not yet committed. It never
+	// falls while the job runs, and equals `files_done` at the end. Zero from a replica up to version 0.4.0.
+	FilesProcessed int64 `protobuf:"varint,52,opt,name=files_processed,json=filesProcessed,proto3" json:"files_processed,omitempty"`
+	// The same for `bytes_done`. The staged part is an estimate.
+	BytesProcessed int64 `protobuf:"varint,53,opt,name=bytes_processed,json=bytesProcessed,proto3" json:"bytes_processed,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
@@ -2132,6 +2153,34 @@ func (x *RestoreProgress) GetUndatedPaths() []string {
 		return x.UndatedPaths
 	}
 	return nil
+}
+
+func (x *RestoreProgress) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *RestoreProgress) GetIncompleteError() *status.Status {
+	if x != nil {
+		return x.IncompleteError
+	}
+	return nil
+}
+
+func (x *RestoreProgress) GetFilesProcessed() int64 {
+	if x != nil {
+		return x.FilesProcessed
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetBytesProcessed() int64 {
+	if x != nil {
+		return x.BytesProcessed
+	}
+	return 0
 }
 
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
@@ -3511,7 +3560,9 @@ type ApplyRetentionResponse struct {
 	// How many deleted paths went with all their revisions.
 	PathsForgotten int64 `protobuf:"varint,10,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
 	// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
-	Incomplete    string `protobuf:"bytes,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete string `protobuf:"bytes,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// What the call does not reach, such as the releases of a deployed path. For people.
+	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3621,6 +3672,13 @@ func (x *ApplyRetentionResponse) GetIncomplete() string {
 		return x.Incomplete
 	}
 	return ""
+}
+
+func (x *ApplyRetentionResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // The revisions to purge.
@@ -4224,7 +4282,9 @@ func (x *SetRetentionRequest) GetRemovePaths() []string {
 type SetRetentionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All policies, sorted by path.
-	Policies      []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	Policies []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	// What the new policies do not reach, such as the releases of a deployed path. For people.
+	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4262,6 +4322,13 @@ func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
 func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
 	if x != nil {
 		return x.Policies
+	}
+	return nil
+}
+
+func (x *SetRetentionResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -5033,7 +5100,10 @@ func (x *CloseIncidentRequest) GetIncidentId() string {
 type CloseIncidentResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The incident, with its `resolve_time`.
-	Incident      *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
+	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
+	// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored,
+	// and at a replica before version 0.5.
+	Suspects      *SuspectSnapshots `protobuf:"bytes,30,opt,name=suspects,proto3" json:"suspects,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5071,6 +5141,13 @@ func (*CloseIncidentResponse) Descriptor() ([]byte, []int) {
 func (x *CloseIncidentResponse) GetIncident() *Incident {
 	if x != nil {
 		return x.Incident
+	}
+	return nil
+}
+
+func (x *CloseIncidentResponse) GetSuspects() *SuspectSnapshots {
+	if x != nil {
+		return x.Suspects
 	}
 	return nil
 }
@@ -5966,6 +6043,52 @@ func (x *PruneMirrorResponse) GetBytesRemoved() int64 {
 	return 0
 }
 
+// The snapshots that may hold the damage of one alarm.
+type SuspectSnapshots struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Their names, oldest first.
+	Names         []string `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SuspectSnapshots) Reset() {
+	*x = SuspectSnapshots{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SuspectSnapshots) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SuspectSnapshots) ProtoMessage() {}
+
+func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SuspectSnapshots.ProtoReflect.Descriptor instead.
+func (*SuspectSnapshots) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
+}
+
+func (x *SuspectSnapshots) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 var File_safefile_v1_recovery_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_recovery_service_proto_rawDesc = "" +
@@ -6085,14 +6208,15 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
-	"\x05point\"\x9f\x01\n" +
+	"\x05point\"\xbb\x01\n" +
 	"\x14StartRestoreResponse\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12.\n" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xdc\a\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\x12\x1a\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\x89\t\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6127,7 +6251,11 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x0efiles_unsteady\x18( \x01(\x03R\rfilesUnsteady\x12-\n" +
 	"\x13hard_links_not_kept\x18) \x01(\x03R\x10hardLinksNotKept\x127\n" +
 	"\x18directory_times_not_kept\x18* \x01(\x03R\x15directoryTimesNotKept\x12#\n" +
-	"\rundated_paths\x18+ \x03(\tR\fundatedPaths\"\xbe\x02\n" +
+	"\rundated_paths\x18+ \x03(\tR\fundatedPaths\x12\x1a\n" +
+	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
+	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\x12'\n" +
+	"\x0ffiles_processed\x184 \x01(\x03R\x0efilesProcessed\x12'\n" +
+	"\x0fbytes_processed\x185 \x01(\x03R\x0ebytesProcessed\"\xbe\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -6233,7 +6361,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12\x1c\n" +
-	"\tforgotten\x18\x05 \x01(\bR\tforgotten\"\xdd\x03\n" +
+	"\tforgotten\x18\x05 \x01(\bR\tforgotten\"\xf9\x03\n" +
 	"\x16ApplyRetentionResponse\x12%\n" +
 	"\x0erevisions_seen\x18\x01 \x01(\x03R\rrevisionsSeen\x12+\n" +
 	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12\x1f\n" +
@@ -6250,7 +6378,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	" \x01(\x03R\x0epathsForgotten\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\v \x01(\tR\n" +
-	"incomplete\"\xb3\x01\n" +
+	"incomplete\x12\x1a\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\xb3\x01\n" +
 	"\x15PurgeRevisionsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -6303,9 +6432,10 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x13SetRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x128\n" +
 	"\bpolicies\x18\x02 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12!\n" +
-	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"P\n" +
+	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"l\n" +
 	"\x14SetRetentionResponse\x128\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xb5\x02\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12\x1a\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\xb5\x02\n" +
 	"\x11ExportTreeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12:\n" +
@@ -6364,9 +6494,10 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x14CloseIncidentRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
-	"incidentId\"J\n" +
+	"incidentId\"\x85\x01\n" +
 	"\x15CloseIncidentResponse\x121\n" +
-	"\bincident\x18\x01 \x01(\v2\x15.safefile.v1.IncidentR\bincident\"\x93\x01\n" +
+	"\bincident\x18\x01 \x01(\v2\x15.safefile.v1.IncidentR\bincident\x129\n" +
+	"\bsuspects\x18\x1e \x01(\v2\x1d.safefile.v1.SuspectSnapshotsR\bsuspects\"\x93\x01\n" +
 	"\x14ListIncidentsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12'\n" +
 	"\x0funresolved_only\x18\x02 \x01(\bR\x0eunresolvedOnly\x12\x1b\n" +
@@ -6426,7 +6557,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x13PruneMirrorResponse\x12%\n" +
 	"\x0estates_removed\x18\x01 \x01(\x03R\rstatesRemoved\x12#\n" +
 	"\rfiles_removed\x18\x02 \x01(\x03R\ffilesRemoved\x12#\n" +
-	"\rbytes_removed\x18\x03 \x01(\x03R\fbytesRemoved*\xac\x01\n" +
+	"\rbytes_removed\x18\x03 \x01(\x03R\fbytesRemoved\"(\n" +
+	"\x10SuspectSnapshots\x12\x14\n" +
+	"\x05names\x18\x01 \x03(\tR\x05names*\xac\x01\n" +
 	"\x0fOverwritePolicy\x12 \n" +
 	"\x1cOVERWRITE_POLICY_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17OVERWRITE_POLICY_ALWAYS\x10\x01\x12\x1a\n" +
@@ -6508,7 +6641,7 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 69)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
@@ -6581,156 +6714,159 @@ var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(*MirrorFinding)(nil),          // 68: safefile.v1.MirrorFinding
 	(*PruneMirrorRequest)(nil),     // 69: safefile.v1.PruneMirrorRequest
 	(*PruneMirrorResponse)(nil),    // 70: safefile.v1.PruneMirrorResponse
-	nil,                            // 71: safefile.v1.UndoSelector.LabelsEntry
-	nil,                            // 72: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 73: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 74: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 75: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 76: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 77: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 78: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 79: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 80: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 81: google.protobuf.Duration
-	(*status.Status)(nil),          // 82: google.rpc.Status
-	(FileType)(0),                  // 83: safefile.v1.FileType
-	(*Incident)(nil),               // 84: safefile.v1.Incident
+	(*SuspectSnapshots)(nil),       // 71: safefile.v1.SuspectSnapshots
+	nil,                            // 72: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 73: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 74: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 75: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 76: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 77: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 78: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 79: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 80: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 81: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 82: google.protobuf.Duration
+	(*status.Status)(nil),          // 83: google.rpc.Status
+	(FileType)(0),                  // 84: safefile.v1.FileType
+	(*Incident)(nil),               // 85: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	74,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	74,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	75,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	76,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	77,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	74,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	74,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	78,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	79,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	78,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	79,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	78,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	74,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	71,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
-	80,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	80,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	75,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	75,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	76,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	77,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	78,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	75,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	75,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	79,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	80,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	79,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	80,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	79,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	75,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	72,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	81,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	81,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
 	19,  // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
 	0,   // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	72,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	73,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
 	24,  // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,   // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	81,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
-	2,   // 22: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	82,  // 23: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	83,  // 24: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	20,  // 25: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	22,  // 26: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	23,  // 27: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	82,  // 28: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	80,  // 29: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	80,  // 30: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	24,  // 31: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	24,  // 32: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	22,  // 33: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	23,  // 34: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	24,  // 35: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
-	3,   // 36: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	81,  // 37: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	34,  // 38: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	35,  // 39: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	36,  // 40: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	44,  // 41: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	81,  // 42: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	39,  // 43: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	81,  // 44: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
-	4,   // 45: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
-	39,  // 46: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
-	42,  // 47: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
-	80,  // 48: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
-	81,  // 49: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	81,  // 50: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
-	44,  // 51: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	44,  // 52: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	44,  // 53: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	80,  // 54: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	75,  // 55: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	76,  // 56: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	77,  // 57: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,   // 58: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	73,  // 59: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	51,  // 60: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	76,  // 61: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	77,  // 62: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	24,  // 63: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	81,  // 64: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	84,  // 65: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
-	84,  // 66: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	80,  // 67: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
-	80,  // 68: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
-	81,  // 69: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
-	81,  // 70: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
-	81,  // 71: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
-	60,  // 72: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	60,  // 73: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	67,  // 74: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
-	68,  // 75: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
-	67,  // 76: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
-	5,   // 77: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	7,   // 78: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	9,   // 79: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	11,  // 80: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	13,  // 81: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	15,  // 82: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	17,  // 83: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	20,  // 84: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	25,  // 85: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	27,  // 86: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	29,  // 87: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	31,  // 88: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	33,  // 89: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	38,  // 90: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	41,  // 91: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
-	61,  // 92: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
-	63,  // 93: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
-	65,  // 94: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
-	69,  // 95: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
-	45,  // 96: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	47,  // 97: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	49,  // 98: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	52,  // 99: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	54,  // 100: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	58,  // 101: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	56,  // 102: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
-	6,   // 103: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	8,   // 104: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	10,  // 105: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	12,  // 106: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	14,  // 107: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	16,  // 108: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	18,  // 109: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	21,  // 110: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	26,  // 111: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	28,  // 112: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	30,  // 113: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	32,  // 114: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	37,  // 115: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	40,  // 116: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	43,  // 117: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
-	62,  // 118: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
-	64,  // 119: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
-	66,  // 120: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
-	70,  // 121: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
-	46,  // 122: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	48,  // 123: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	50,  // 124: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	53,  // 125: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	55,  // 126: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	59,  // 127: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	57,  // 128: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
-	103, // [103:129] is the sub-list for method output_type
-	77,  // [77:103] is the sub-list for method input_type
-	77,  // [77:77] is the sub-list for extension type_name
-	77,  // [77:77] is the sub-list for extension extendee
-	0,   // [0:77] is the sub-list for field type_name
+	82,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	83,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
+	2,   // 23: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
+	83,  // 24: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	84,  // 25: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	20,  // 26: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	22,  // 27: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	23,  // 28: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	83,  // 29: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	81,  // 30: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	81,  // 31: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	24,  // 32: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	24,  // 33: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	22,  // 34: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	23,  // 35: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	24,  // 36: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	3,   // 37: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
+	82,  // 38: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	34,  // 39: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	35,  // 40: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	36,  // 41: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	44,  // 42: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	82,  // 43: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	39,  // 44: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	82,  // 45: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	4,   // 46: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
+	39,  // 47: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
+	42,  // 48: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
+	81,  // 49: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
+	82,  // 50: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	82,  // 51: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	44,  // 52: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	44,  // 53: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	44,  // 54: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	81,  // 55: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	76,  // 56: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	77,  // 57: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	78,  // 58: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,   // 59: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	74,  // 60: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	51,  // 61: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	77,  // 62: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	78,  // 63: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	24,  // 64: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	82,  // 65: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	85,  // 66: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
+	71,  // 67: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
+	85,  // 68: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	81,  // 69: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
+	81,  // 70: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
+	82,  // 71: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
+	82,  // 72: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
+	82,  // 73: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
+	60,  // 74: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	60,  // 75: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	67,  // 76: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
+	68,  // 77: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
+	67,  // 78: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
+	5,   // 79: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	7,   // 80: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	9,   // 81: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	11,  // 82: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	13,  // 83: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	15,  // 84: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	17,  // 85: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	20,  // 86: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	25,  // 87: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	27,  // 88: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	29,  // 89: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	31,  // 90: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	33,  // 91: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	38,  // 92: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	41,  // 93: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	61,  // 94: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
+	63,  // 95: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
+	65,  // 96: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
+	69,  // 97: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
+	45,  // 98: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	47,  // 99: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	49,  // 100: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	52,  // 101: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	54,  // 102: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	58,  // 103: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	56,  // 104: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
+	6,   // 105: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	8,   // 106: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	10,  // 107: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	12,  // 108: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	14,  // 109: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	16,  // 110: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	18,  // 111: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	21,  // 112: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	26,  // 113: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	28,  // 114: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	30,  // 115: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	32,  // 116: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	37,  // 117: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	40,  // 118: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	43,  // 119: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	62,  // 120: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
+	64,  // 121: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
+	66,  // 122: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
+	70,  // 123: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
+	46,  // 124: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	48,  // 125: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	50,  // 126: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	53,  // 127: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	55,  // 128: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	59,  // 129: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	57,  // 130: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
+	105, // [105:131] is the sub-list for method output_type
+	79,  // [79:105] is the sub-list for method input_type
+	79,  // [79:79] is the sub-list for extension type_name
+	79,  // [79:79] is the sub-list for extension extendee
+	0,   // [0:79] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -6787,7 +6923,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   69,
+			NumMessages:   70,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

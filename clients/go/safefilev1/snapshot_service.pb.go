@@ -112,6 +112,9 @@ type Snapshot struct {
 	Role SnapshotRole `protobuf:"varint,20,opt,name=role,proto3,enum=safefile.v1.SnapshotRole" json:"role,omitempty"`
 	// How many files its capture has stored as unsteady revisions, as Revision describes them.
 	UnsteadyCount int64 `protobuf:"varint,40,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
+	// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
+	// closed. The mark outlasts the alarm. A replica before version 0.5 never sets it.
+	Suspect       bool `protobuf:"varint,30,opt,name=suspect,proto3" json:"suspect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -235,6 +238,13 @@ func (x *Snapshot) GetUnsteadyCount() int64 {
 		return x.UnsteadyCount
 	}
 	return 0
+}
+
+func (x *Snapshot) GetSuspect() bool {
+	if x != nil {
+		return x.Suspect
+	}
+	return false
 }
 
 // What to make a snapshot of.
@@ -1019,7 +1029,7 @@ var File_safefile_v1_snapshot_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe7\x03\n" +
+	"\"safefile/v1/snapshot_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x81\x04\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1f\n" +
 	"\vsnapshot_id\x18\x02 \x01(\tR\n" +
@@ -1038,7 +1048,8 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\vpath_hidden\x18\v \x01(\bR\n" +
 	"pathHidden\x12-\n" +
 	"\x04role\x18\x14 \x01(\x0e2\x19.safefile.v1.SnapshotRoleR\x04role\x12%\n" +
-	"\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\"\x83\x02\n" +
+	"\x0eunsteady_count\x18( \x01(\x03R\runsteadyCount\x12\x18\n" +
+	"\asuspect\x18\x1e \x01(\bR\asuspect\"\x83\x02\n" +
 	"\x15CreateSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +

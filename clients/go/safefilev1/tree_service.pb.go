@@ -1398,9 +1398,14 @@ type TreeJobProgress struct {
 	// As in MutationResult, for all batches. It lacks a batch whose replica died right after the commit.
 	OwnersNotKept int64 `protobuf:"varint,6,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	// As in MutationResult, for all batches. It lacks the same batches.
-	Warnings      []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Warnings []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+	// nor `incomplete_error`.
+	Complete bool `protobuf:"varint,50,opt,name=complete,proto3" json:"complete,omitempty"`
+	// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+	IncompleteError *status.Status `protobuf:"bytes,51,opt,name=incomplete_error,json=incompleteError,proto3" json:"incomplete_error,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *TreeJobProgress) Reset() {
@@ -1478,6 +1483,20 @@ func (x *TreeJobProgress) GetOwnersNotKept() int64 {
 func (x *TreeJobProgress) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *TreeJobProgress) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *TreeJobProgress) GetIncompleteError() *status.Status {
+	if x != nil {
+		return x.IncompleteError
 	}
 	return nil
 }
@@ -2117,7 +2136,7 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
 	"\x14StartTreeJobResponse\x12&\n" +
-	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\x8d\x02\n" +
+	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\xe8\x02\n" +
 	"\x0fTreeJobProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.TreeJobStateR\x05state\x12\x1a\n" +
 	"\bcounting\x18\x02 \x01(\bR\bcounting\x12#\n" +
@@ -2125,7 +2144,9 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\fentries_done\x18\x04 \x01(\x03R\ventriesDone\x12!\n" +
 	"\fbatches_done\x18\x05 \x01(\x03R\vbatchesDone\x12&\n" +
 	"\x0fowners_not_kept\x18\x06 \x01(\x03R\rownersNotKept\x12\x1a\n" +
-	"\bwarnings\x18\a \x03(\tR\bwarnings\"\xab\x03\n" +
+	"\bwarnings\x18\a \x03(\tR\bwarnings\x12\x1a\n" +
+	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
+	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\"\xab\x03\n" +
 	"\aTreeJob\x12\x15\n" +
 	"\x06job_id\x18\x01 \x01(\tR\x05jobId\x12:\n" +
 	"\arequest\x18\x02 \x01(\v2 .safefile.v1.StartTreeJobRequestR\arequest\x128\n" +
@@ -2265,32 +2286,33 @@ var file_safefile_v1_tree_service_proto_depIdxs = []int32{
 	28, // 24: safefile.v1.StartTreeJobRequest.labels:type_name -> safefile.v1.StartTreeJobRequest.LabelsEntry
 	19, // 25: safefile.v1.StartTreeJobResponse.job:type_name -> safefile.v1.TreeJob
 	1,  // 26: safefile.v1.TreeJobProgress.state:type_name -> safefile.v1.TreeJobState
-	16, // 27: safefile.v1.TreeJob.request:type_name -> safefile.v1.StartTreeJobRequest
-	18, // 28: safefile.v1.TreeJob.progress:type_name -> safefile.v1.TreeJobProgress
-	37, // 29: safefile.v1.TreeJob.error:type_name -> google.rpc.Status
-	30, // 30: safefile.v1.TreeJob.create_time:type_name -> google.protobuf.Timestamp
-	30, // 31: safefile.v1.TreeJob.end_time:type_name -> google.protobuf.Timestamp
-	19, // 32: safefile.v1.GetTreeJobResponse.job:type_name -> safefile.v1.TreeJob
-	19, // 33: safefile.v1.ListTreeJobsResponse.jobs:type_name -> safefile.v1.TreeJob
-	19, // 34: safefile.v1.WatchTreeJobResponse.job:type_name -> safefile.v1.TreeJob
-	19, // 35: safefile.v1.CancelTreeJobResponse.job:type_name -> safefile.v1.TreeJob
-	11, // 36: safefile.v1.TreeService.ChangeTree:input_type -> safefile.v1.ChangeTreeRequest
-	16, // 37: safefile.v1.TreeService.StartTreeJob:input_type -> safefile.v1.StartTreeJobRequest
-	20, // 38: safefile.v1.TreeService.GetTreeJob:input_type -> safefile.v1.GetTreeJobRequest
-	22, // 39: safefile.v1.TreeService.ListTreeJobs:input_type -> safefile.v1.ListTreeJobsRequest
-	24, // 40: safefile.v1.TreeService.WatchTreeJob:input_type -> safefile.v1.WatchTreeJobRequest
-	26, // 41: safefile.v1.TreeService.CancelTreeJob:input_type -> safefile.v1.CancelTreeJobRequest
-	15, // 42: safefile.v1.TreeService.ChangeTree:output_type -> safefile.v1.ChangeTreeResponse
-	17, // 43: safefile.v1.TreeService.StartTreeJob:output_type -> safefile.v1.StartTreeJobResponse
-	21, // 44: safefile.v1.TreeService.GetTreeJob:output_type -> safefile.v1.GetTreeJobResponse
-	23, // 45: safefile.v1.TreeService.ListTreeJobs:output_type -> safefile.v1.ListTreeJobsResponse
-	25, // 46: safefile.v1.TreeService.WatchTreeJob:output_type -> safefile.v1.WatchTreeJobResponse
-	27, // 47: safefile.v1.TreeService.CancelTreeJob:output_type -> safefile.v1.CancelTreeJobResponse
-	42, // [42:48] is the sub-list for method output_type
-	36, // [36:42] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	37, // 27: safefile.v1.TreeJobProgress.incomplete_error:type_name -> google.rpc.Status
+	16, // 28: safefile.v1.TreeJob.request:type_name -> safefile.v1.StartTreeJobRequest
+	18, // 29: safefile.v1.TreeJob.progress:type_name -> safefile.v1.TreeJobProgress
+	37, // 30: safefile.v1.TreeJob.error:type_name -> google.rpc.Status
+	30, // 31: safefile.v1.TreeJob.create_time:type_name -> google.protobuf.Timestamp
+	30, // 32: safefile.v1.TreeJob.end_time:type_name -> google.protobuf.Timestamp
+	19, // 33: safefile.v1.GetTreeJobResponse.job:type_name -> safefile.v1.TreeJob
+	19, // 34: safefile.v1.ListTreeJobsResponse.jobs:type_name -> safefile.v1.TreeJob
+	19, // 35: safefile.v1.WatchTreeJobResponse.job:type_name -> safefile.v1.TreeJob
+	19, // 36: safefile.v1.CancelTreeJobResponse.job:type_name -> safefile.v1.TreeJob
+	11, // 37: safefile.v1.TreeService.ChangeTree:input_type -> safefile.v1.ChangeTreeRequest
+	16, // 38: safefile.v1.TreeService.StartTreeJob:input_type -> safefile.v1.StartTreeJobRequest
+	20, // 39: safefile.v1.TreeService.GetTreeJob:input_type -> safefile.v1.GetTreeJobRequest
+	22, // 40: safefile.v1.TreeService.ListTreeJobs:input_type -> safefile.v1.ListTreeJobsRequest
+	24, // 41: safefile.v1.TreeService.WatchTreeJob:input_type -> safefile.v1.WatchTreeJobRequest
+	26, // 42: safefile.v1.TreeService.CancelTreeJob:input_type -> safefile.v1.CancelTreeJobRequest
+	15, // 43: safefile.v1.TreeService.ChangeTree:output_type -> safefile.v1.ChangeTreeResponse
+	17, // 44: safefile.v1.TreeService.StartTreeJob:output_type -> safefile.v1.StartTreeJobResponse
+	21, // 45: safefile.v1.TreeService.GetTreeJob:output_type -> safefile.v1.GetTreeJobResponse
+	23, // 46: safefile.v1.TreeService.ListTreeJobs:output_type -> safefile.v1.ListTreeJobsResponse
+	25, // 47: safefile.v1.TreeService.WatchTreeJob:output_type -> safefile.v1.WatchTreeJobResponse
+	27, // 48: safefile.v1.TreeService.CancelTreeJob:output_type -> safefile.v1.CancelTreeJobResponse
+	43, // [43:49] is the sub-list for method output_type
+	37, // [37:43] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_tree_service_proto_init() }

@@ -23,6 +23,13 @@ class ReplicaState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REPLICA_STATE_DEAD: _ClassVar[ReplicaState]
     REPLICA_STATE_STOPPED: _ClassVar[ReplicaState]
 
+class OutageKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    OUTAGE_KIND_UNSPECIFIED: _ClassVar[OutageKind]
+    OUTAGE_KIND_REPLICA_DEAD: _ClassVar[OutageKind]
+    OUTAGE_KIND_REPLICA_SILENT: _ClassVar[OutageKind]
+    OUTAGE_KIND_REDIS_UNREACHABLE: _ClassVar[OutageKind]
+
 class EventSeverity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     EVENT_SEVERITY_UNSPECIFIED: _ClassVar[EventSeverity]
@@ -36,6 +43,10 @@ REPLICA_STATE_DRAINING: ReplicaState
 REPLICA_STATE_FAILED: ReplicaState
 REPLICA_STATE_DEAD: ReplicaState
 REPLICA_STATE_STOPPED: ReplicaState
+OUTAGE_KIND_UNSPECIFIED: OutageKind
+OUTAGE_KIND_REPLICA_DEAD: OutageKind
+OUTAGE_KIND_REPLICA_SILENT: OutageKind
+OUTAGE_KIND_REDIS_UNREACHABLE: OutageKind
 EVENT_SEVERITY_UNSPECIFIED: EventSeverity
 EVENT_SEVERITY_INFO: EventSeverity
 EVENT_SEVERITY_WARNING: EventSeverity
@@ -62,14 +73,16 @@ class GetVersionResponse(_message.Message):
     def __init__(self, version: _Optional[str] = ..., readable_paths: _Optional[_Iterable[str]] = ..., may_administer: _Optional[bool] = ..., has_mirror: _Optional[bool] = ..., store_inode: _Optional[int] = ..., store_create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class GetReportRequest(_message.Message):
-    __slots__ = ("volume", "window", "include_series")
+    __slots__ = ("volume", "window", "include_series", "availability_only")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     WINDOW_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_SERIES_FIELD_NUMBER: _ClassVar[int]
+    AVAILABILITY_ONLY_FIELD_NUMBER: _ClassVar[int]
     volume: str
     window: _duration_pb2.Duration
     include_series: bool
-    def __init__(self, volume: _Optional[str] = ..., window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., include_series: _Optional[bool] = ...) -> None: ...
+    availability_only: bool
+    def __init__(self, volume: _Optional[str] = ..., window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., include_series: _Optional[bool] = ..., availability_only: _Optional[bool] = ...) -> None: ...
 
 class DurationSummary(_message.Message):
     __slots__ = ("count", "mean_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms")
@@ -151,7 +164,7 @@ class ActivityStep(_message.Message):
     def __init__(self, start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ...) -> None: ...
 
 class ReplicaReport(_message.Message):
-    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes", "activity", "calls_per_second", "operations_per_second", "processor_cores", "tasks")
+    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes", "activity", "calls_per_second", "operations_per_second", "processor_cores", "tasks", "address", "silent")
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -169,6 +182,8 @@ class ReplicaReport(_message.Message):
     OPERATIONS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     PROCESSOR_CORES_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    SILENT_FIELD_NUMBER: _ClassVar[int]
     incarnation: str
     host: str
     version: str
@@ -186,7 +201,9 @@ class ReplicaReport(_message.Message):
     operations_per_second: float
     processor_cores: float
     tasks: _containers.RepeatedCompositeFieldContainer[TaskReport]
-    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., calls_per_second: _Optional[float] = ..., operations_per_second: _Optional[float] = ..., processor_cores: _Optional[float] = ..., tasks: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ...) -> None: ...
+    address: str
+    silent: bool
+    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., calls_per_second: _Optional[float] = ..., operations_per_second: _Optional[float] = ..., processor_cores: _Optional[float] = ..., tasks: _Optional[_Iterable[_Union[TaskReport, _Mapping]]] = ..., address: _Optional[str] = ..., silent: _Optional[bool] = ...) -> None: ...
 
 class TaskReport(_message.Message):
     __slots__ = ("name", "age", "waits_for", "wait")
@@ -246,8 +263,32 @@ class VolumeReport(_message.Message):
     latency: _duration_pb2.Duration
     def __init__(self, volume: _Optional[str] = ..., volume_id: _Optional[str] = ..., format_version: _Optional[int] = ..., file_system: _Optional[str] = ..., reachable: _Optional[bool] = ..., read_only: _Optional[bool] = ..., bytes_total: _Optional[int] = ..., bytes_free: _Optional[int] = ..., paths: _Optional[int] = ..., revisions: _Optional[int] = ..., store_bytes: _Optional[int] = ..., logical_bytes: _Optional[int] = ..., count_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
+class Outage(_message.Message):
+    __slots__ = ("kind", "address", "message", "incarnation", "last_seen_time", "replicas")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
+    LAST_SEEN_TIME_FIELD_NUMBER: _ClassVar[int]
+    REPLICAS_FIELD_NUMBER: _ClassVar[int]
+    kind: OutageKind
+    address: str
+    message: str
+    incarnation: str
+    last_seen_time: _timestamp_pb2.Timestamp
+    replicas: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, kind: _Optional[_Union[OutageKind, str]] = ..., address: _Optional[str] = ..., message: _Optional[str] = ..., incarnation: _Optional[str] = ..., last_seen_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., replicas: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Availability(_message.Message):
+    __slots__ = ("replicas_serving", "outages")
+    REPLICAS_SERVING_FIELD_NUMBER: _ClassVar[int]
+    OUTAGES_FIELD_NUMBER: _ClassVar[int]
+    replicas_serving: int
+    outages: _containers.RepeatedCompositeFieldContainer[Outage]
+    def __init__(self, replicas_serving: _Optional[int] = ..., outages: _Optional[_Iterable[_Union[Outage, _Mapping]]] = ...) -> None: ...
+
 class GetReportResponse(_message.Message):
-    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings")
+    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings", "availability")
     class IncidentsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -271,6 +312,7 @@ class GetReportResponse(_message.Message):
     SERIES_FIELD_NUMBER: _ClassVar[int]
     INCIDENTS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    AVAILABILITY_FIELD_NUMBER: _ClassVar[int]
     snapshot_time: _timestamp_pb2.Timestamp
     volume: VolumeReport
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaReport]
@@ -287,7 +329,8 @@ class GetReportResponse(_message.Message):
     series: _containers.RepeatedCompositeFieldContainer[ActivityStep]
     incidents: _containers.ScalarMap[str, int]
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    availability: Availability
+    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ..., availability: _Optional[_Union[Availability, _Mapping]] = ...) -> None: ...
 
 class WatchEventsRequest(_message.Message):
     __slots__ = ("volume", "severity_min", "resume_token", "include_audit")

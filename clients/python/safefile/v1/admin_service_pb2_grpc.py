@@ -110,7 +110,8 @@ class AdminServiceServicer:
 
     def DrainReplica(self, request, context):
         """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-        finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+        finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+        sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
         uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
         counts.
         """

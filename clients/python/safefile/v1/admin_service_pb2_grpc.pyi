@@ -56,7 +56,8 @@ class AdminServiceStub:
     """
     DrainReplica: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.DrainReplicaRequest, _admin_service_pb2.DrainReplicaResponse]
     """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-    finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+    finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+    sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
     uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
     counts.
     """
@@ -91,7 +92,8 @@ class AdminServiceAsyncStub(AdminServiceStub):
     """
     DrainReplica: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.DrainReplicaRequest, _admin_service_pb2.DrainReplicaResponse]  # type: ignore[assignment]
     """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-    finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+    finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+    sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
     uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
     counts.
     """
@@ -153,7 +155,8 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.DrainReplicaResponse, _abc.Awaitable[_admin_service_pb2.DrainReplicaResponse]]:
         """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
-        finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
+        finishes or aborts the changes that are under way, and releases its leases. If other replicas run, it first
+        sends GOAWAY and closes its port. Otherwise new reads go on meanwhile. Watches, and
         uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
         counts.
         """

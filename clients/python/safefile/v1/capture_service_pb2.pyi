@@ -28,6 +28,15 @@ class EntryState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     ENTRY_STATE_UNPROTECTED: _ClassVar[EntryState]
     ENTRY_STATE_CHANGED: _ClassVar[EntryState]
     ENTRY_STATE_DELETED: _ClassVar[EntryState]
+
+class Protection(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    PROTECTION_UNSPECIFIED: _ClassVar[Protection]
+    PROTECTION_COMPLETE: _ClassVar[Protection]
+    PROTECTION_FILES: _ClassVar[Protection]
+    PROTECTION_PENDING: _ClassVar[Protection]
+    PROTECTION_INCOMPLETE: _ClassVar[Protection]
+    PROTECTION_GONE: _ClassVar[Protection]
 CAPTURE_STATE_UNSPECIFIED: CaptureState
 CAPTURE_STATE_RUNNING: CaptureState
 CAPTURE_STATE_SUCCEEDED: CaptureState
@@ -38,6 +47,12 @@ ENTRY_STATE_UNSPECIFIED: EntryState
 ENTRY_STATE_UNPROTECTED: EntryState
 ENTRY_STATE_CHANGED: EntryState
 ENTRY_STATE_DELETED: EntryState
+PROTECTION_UNSPECIFIED: Protection
+PROTECTION_COMPLETE: Protection
+PROTECTION_FILES: Protection
+PROTECTION_PENDING: Protection
+PROTECTION_INCOMPLETE: Protection
+PROTECTION_GONE: Protection
 
 class StartCaptureRequest(_message.Message):
     __slots__ = ("volume", "path", "exclude", "request_id", "labels")
@@ -67,7 +82,7 @@ class StartCaptureResponse(_message.Message):
     def __init__(self, capture: _Optional[_Union[Capture, _Mapping]] = ...) -> None: ...
 
 class CaptureProgress(_message.Message):
-    __slots__ = ("state", "counting", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "limited_by_older_replica")
+    __slots__ = ("state", "counting", "entries_examined", "entries_total", "entries_done", "bytes_total", "bytes_done", "entries_new", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "room", "entries_unsteady", "limited_by_older_replica", "complete", "incomplete_error")
     STATE_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +98,8 @@ class CaptureProgress(_message.Message):
     ROOM_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     LIMITED_BY_OLDER_REPLICA_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
     state: CaptureState
     counting: bool
     entries_examined: int
@@ -98,7 +115,9 @@ class CaptureProgress(_message.Message):
     room: CaptureRoom
     entries_unsteady: int
     limited_by_older_replica: bool
-    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., limited_by_older_replica: _Optional[bool] = ...) -> None: ...
+    complete: bool
+    incomplete_error: _status_pb2.Status
+    def __init__(self, state: _Optional[_Union[CaptureState, str]] = ..., counting: _Optional[bool] = ..., entries_examined: _Optional[int] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., entries_new: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., entries_unsteady: _Optional[int] = ..., limited_by_older_replica: _Optional[bool] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CaptureRoom(_message.Message):
     __slots__ = ("needed_bytes", "free_bytes")
@@ -237,7 +256,7 @@ class StatusEntry(_message.Message):
     def __init__(self, path: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., size_bytes: _Optional[int] = ..., entries_below: _Optional[int] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class StatusSummary(_message.Message):
-    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady")
+    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe")
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNPROTECTED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_CHANGED_FIELD_NUMBER: _ClassVar[int]
@@ -249,6 +268,9 @@ class StatusSummary(_message.Message):
     GONE_FIELD_NUMBER: _ClassVar[int]
     STORED_EXCLUDE_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNSTEADY_FIELD_NUMBER: _ClassVar[int]
+    PROTECTION_FIELD_NUMBER: _ClassVar[int]
+    ALARM_OPEN_FIELD_NUMBER: _ClassVar[int]
+    SAFE_FIELD_NUMBER: _ClassVar[int]
     entries_examined: int
     entries_unprotected: int
     entries_changed: int
@@ -260,7 +282,10 @@ class StatusSummary(_message.Message):
     gone: bool
     stored_exclude: _containers.RepeatedScalarFieldContainer[str]
     entries_unsteady: int
-    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ...) -> None: ...
+    protection: Protection
+    alarm_open: bool
+    safe: bool
+    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
     __slots__ = ("entry", "problem", "progress", "summary")
@@ -341,16 +366,20 @@ class DeleteCaptureScheduleResponse(_message.Message):
     def __init__(self, deleted: _Optional[bool] = ...) -> None: ...
 
 class ListCaptureSchedulesRequest(_message.Message):
-    __slots__ = ("volume",)
+    __slots__ = ("volume", "coverage_path")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
+    COVERAGE_PATH_FIELD_NUMBER: _ClassVar[int]
     volume: str
-    def __init__(self, volume: _Optional[str] = ...) -> None: ...
+    coverage_path: str
+    def __init__(self, volume: _Optional[str] = ..., coverage_path: _Optional[str] = ...) -> None: ...
 
 class ListCaptureSchedulesResponse(_message.Message):
-    __slots__ = ("schedules",)
+    __slots__ = ("schedules", "coverage")
     SCHEDULES_FIELD_NUMBER: _ClassVar[int]
+    COVERAGE_FIELD_NUMBER: _ClassVar[int]
     schedules: _containers.RepeatedCompositeFieldContainer[CaptureSchedule]
-    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ...) -> None: ...
+    coverage: PathCoverage
+    def __init__(self, schedules: _Optional[_Iterable[_Union[CaptureSchedule, _Mapping]]] = ..., coverage: _Optional[_Union[PathCoverage, _Mapping]] = ...) -> None: ...
 
 class CheckExcludesRequest(_message.Message):
     __slots__ = ("volume", "path", "exclude")
@@ -367,3 +396,27 @@ class CheckExcludesResponse(_message.Message):
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
     warnings: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PathCoverage(_message.Message):
+    __slots__ = ("trees",)
+    TREES_FIELD_NUMBER: _ClassVar[int]
+    trees: _containers.RepeatedCompositeFieldContainer[TreeCoverage]
+    def __init__(self, trees: _Optional[_Iterable[_Union[TreeCoverage, _Mapping]]] = ...) -> None: ...
+
+class TreeCoverage(_message.Message):
+    __slots__ = ("path", "schedule", "capture_time", "problem", "restore_point_count", "oldest_restore_point_time", "newest_restore_point_time")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    SCHEDULE_FIELD_NUMBER: _ClassVar[int]
+    CAPTURE_TIME_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_POINT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_RESTORE_POINT_TIME_FIELD_NUMBER: _ClassVar[int]
+    NEWEST_RESTORE_POINT_TIME_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    schedule: CaptureSchedule
+    capture_time: _timestamp_pb2.Timestamp
+    problem: str
+    restore_point_count: int
+    oldest_restore_point_time: _timestamp_pb2.Timestamp
+    newest_restore_point_time: _timestamp_pb2.Timestamp
+    def __init__(self, path: _Optional[str] = ..., schedule: _Optional[_Union[CaptureSchedule, _Mapping]] = ..., capture_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., problem: _Optional[str] = ..., restore_point_count: _Optional[int] = ..., oldest_restore_point_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., newest_restore_point_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...

@@ -12,20 +12,24 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class StatFileRequest(_message.Message):
-    __slots__ = ("volume", "path", "verify")
+    __slots__ = ("volume", "path", "verify", "resolve")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     VERIFY_FIELD_NUMBER: _ClassVar[int]
+    RESOLVE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     verify: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., verify: _Optional[bool] = ...) -> None: ...
+    resolve: PathQuery
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., verify: _Optional[bool] = ..., resolve: _Optional[_Union[PathQuery, _Mapping]] = ...) -> None: ...
 
 class StatFileResponse(_message.Message):
-    __slots__ = ("file",)
+    __slots__ = ("file", "resolution")
     FILE_FIELD_NUMBER: _ClassVar[int]
+    RESOLUTION_FIELD_NUMBER: _ClassVar[int]
     file: _common_pb2.FileInfo
-    def __init__(self, file: _Optional[_Union[_common_pb2.FileInfo, _Mapping]] = ...) -> None: ...
+    resolution: PathResolution
+    def __init__(self, file: _Optional[_Union[_common_pb2.FileInfo, _Mapping]] = ..., resolution: _Optional[_Union[PathResolution, _Mapping]] = ...) -> None: ...
 
 class ListFilesRequest(_message.Message):
     __slots__ = ("volume", "path", "recursive", "page_size", "page_token", "verify")
@@ -548,13 +552,35 @@ class WatchHeartbeat(_message.Message):
     def __init__(self) -> None: ...
 
 class WatchFilesResponse(_message.Message):
-    __slots__ = ("resume_token", "change", "gap", "heartbeat")
+    __slots__ = ("resume_token", "change", "gap", "heartbeat", "warnings")
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
     CHANGE_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     resume_token: str
     change: FileChange
     gap: WatchGap
     heartbeat: WatchHeartbeat
-    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class PathQuery(_message.Message):
+    __slots__ = ("point",)
+    POINT_FIELD_NUMBER: _ClassVar[int]
+    point: _common_pb2.Point
+    def __init__(self, point: _Optional[_Union[_common_pb2.Point, _Mapping]] = ...) -> None: ...
+
+class PathResolution(_message.Message):
+    __slots__ = ("link_path", "link_target", "current_release", "release_path", "link_warning")
+    LINK_PATH_FIELD_NUMBER: _ClassVar[int]
+    LINK_TARGET_FIELD_NUMBER: _ClassVar[int]
+    CURRENT_RELEASE_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_PATH_FIELD_NUMBER: _ClassVar[int]
+    LINK_WARNING_FIELD_NUMBER: _ClassVar[int]
+    link_path: str
+    link_target: bytes
+    current_release: int
+    release_path: str
+    link_warning: str
+    def __init__(self, link_path: _Optional[str] = ..., link_target: _Optional[bytes] = ..., current_release: _Optional[int] = ..., release_path: _Optional[str] = ..., link_warning: _Optional[str] = ...) -> None: ...

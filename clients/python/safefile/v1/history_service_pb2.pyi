@@ -111,18 +111,20 @@ class ReadPastResponse(_message.Message):
     def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
 
 class ListDeletedRequest(_message.Message):
-    __slots__ = ("volume", "path", "recursive", "page_size", "page_token")
+    __slots__ = ("volume", "path", "recursive", "page_size", "page_token", "summarize")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RECURSIVE_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SUMMARIZE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     recursive: bool
     page_size: int
     page_token: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    summarize: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., summarize: _Optional[bool] = ...) -> None: ...
 
 class DeletedEntry(_message.Message):
     __slots__ = ("path", "type", "last", "deletion")
@@ -137,12 +139,14 @@ class DeletedEntry(_message.Message):
     def __init__(self, path: _Optional[str] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., last: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., deletion: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ...) -> None: ...
 
 class ListDeletedResponse(_message.Message):
-    __slots__ = ("entries", "next_page_token")
+    __slots__ = ("entries", "next_page_token", "summary")
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SUMMARY_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[DeletedEntry]
     next_page_token: str
-    def __init__(self, entries: _Optional[_Iterable[_Union[DeletedEntry, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    summary: DeletionSummary
+    def __init__(self, entries: _Optional[_Iterable[_Union[DeletedEntry, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., summary: _Optional[_Union[DeletionSummary, _Mapping]] = ...) -> None: ...
 
 class ListOperationsRequest(_message.Message):
     __slots__ = ("volume", "path", "page_size", "page_token")
@@ -286,3 +290,15 @@ class GetUsageResponse(_message.Message):
     store_bytes: int
     left_out: int
     def __init__(self, usages: _Optional[_Iterable[_Union[PathUsage, _Mapping]]] = ..., store_bytes: _Optional[int] = ..., left_out: _Optional[int] = ...) -> None: ...
+
+class DeletionSummary(_message.Message):
+    __slots__ = ("file", "restore_time", "files_deleted_earlier", "earlier_times")
+    FILE_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_TIME_FIELD_NUMBER: _ClassVar[int]
+    FILES_DELETED_EARLIER_FIELD_NUMBER: _ClassVar[int]
+    EARLIER_TIMES_FIELD_NUMBER: _ClassVar[int]
+    file: DeletedEntry
+    restore_time: _timestamp_pb2.Timestamp
+    files_deleted_earlier: int
+    earlier_times: _containers.RepeatedCompositeFieldContainer[_timestamp_pb2.Timestamp]
+    def __init__(self, file: _Optional[_Union[DeletedEntry, _Mapping]] = ..., restore_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., files_deleted_earlier: _Optional[int] = ..., earlier_times: _Optional[_Iterable[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]]] = ...) -> None: ...

@@ -329,19 +329,21 @@ class StartRestoreRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
-    __slots__ = ("restore_id", "restore", "request_id", "trace_id")
+    __slots__ = ("restore_id", "restore", "request_id", "trace_id", "warnings")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     restore: Restore
     request_id: str
     trace_id: str
-    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -367,6 +369,10 @@ class RestoreProgress(_message.Message):
     HARD_LINKS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_TIMES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     UNDATED_PATHS_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
+    FILES_PROCESSED_FIELD_NUMBER: _ClassVar[int]
+    BYTES_PROCESSED_FIELD_NUMBER: _ClassVar[int]
     state: RestoreState
     files_total: int
     files_done: int
@@ -392,7 +398,11 @@ class RestoreProgress(_message.Message):
     hard_links_not_kept: int
     directory_times_not_kept: int
     undated_paths: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ...) -> None: ...
+    complete: bool
+    incomplete_error: _status_pb2.Status
+    files_processed: int
+    bytes_processed: int
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ..., times_not_kept: _Optional[int] = ..., files_extra: _Optional[int] = ..., extra_paths: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., files_unsteady: _Optional[int] = ..., hard_links_not_kept: _Optional[int] = ..., directory_times_not_kept: _Optional[int] = ..., undated_paths: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., files_processed: _Optional[int] = ..., bytes_processed: _Optional[int] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
     __slots__ = ("path", "action", "revision", "source_revision", "size_bytes", "error", "type", "note", "unsteady")
@@ -607,7 +617,7 @@ class RevisionRange(_message.Message):
     def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., forgotten: _Optional[bool] = ...) -> None: ...
 
 class ApplyRetentionResponse(_message.Message):
-    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back", "paths_forgotten", "incomplete")
+    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back", "paths_forgotten", "incomplete", "warnings")
     REVISIONS_SEEN_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     BYTES_FREED_FIELD_NUMBER: _ClassVar[int]
@@ -619,6 +629,7 @@ class ApplyRetentionResponse(_message.Message):
     HELD_BACK_FIELD_NUMBER: _ClassVar[int]
     PATHS_FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     revisions_seen: int
     revisions_removed: int
     bytes_freed: int
@@ -630,7 +641,8 @@ class ApplyRetentionResponse(_message.Message):
     held_back: _duration_pb2.Duration
     paths_forgotten: int
     incomplete: str
-    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ..., incomplete: _Optional[str] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ..., incomplete: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PurgeRevisionsRequest(_message.Message):
     __slots__ = ("volume", "path", "revision", "recursive", "dry_run", "keep_live")
@@ -735,10 +747,12 @@ class SetRetentionRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., remove_paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SetRetentionResponse(_message.Message):
-    __slots__ = ("policies",)
+    __slots__ = ("policies", "warnings")
     POLICIES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
-    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ExportTreeRequest(_message.Message):
     __slots__ = ("volume", "path", "as_of_time", "as_of_operation", "as_of_snapshot", "include", "exclude", "allow_incomplete")
@@ -856,10 +870,12 @@ class CloseIncidentRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., incident_id: _Optional[str] = ...) -> None: ...
 
 class CloseIncidentResponse(_message.Message):
-    __slots__ = ("incident",)
+    __slots__ = ("incident", "suspects")
     INCIDENT_FIELD_NUMBER: _ClassVar[int]
+    SUSPECTS_FIELD_NUMBER: _ClassVar[int]
     incident: _common_pb2.Incident
-    def __init__(self, incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ...) -> None: ...
+    suspects: SuspectSnapshots
+    def __init__(self, incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., suspects: _Optional[_Union[SuspectSnapshots, _Mapping]] = ...) -> None: ...
 
 class ListIncidentsRequest(_message.Message):
     __slots__ = ("volume", "unresolved_only", "page_size", "page_token")
@@ -994,3 +1010,9 @@ class PruneMirrorResponse(_message.Message):
     files_removed: int
     bytes_removed: int
     def __init__(self, states_removed: _Optional[int] = ..., files_removed: _Optional[int] = ..., bytes_removed: _Optional[int] = ...) -> None: ...
+
+class SuspectSnapshots(_message.Message):
+    __slots__ = ("names",)
+    NAMES_FIELD_NUMBER: _ClassVar[int]
+    names: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, names: _Optional[_Iterable[str]] = ...) -> None: ...

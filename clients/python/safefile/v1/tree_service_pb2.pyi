@@ -215,7 +215,7 @@ class StartTreeJobResponse(_message.Message):
     def __init__(self, job: _Optional[_Union[TreeJob, _Mapping]] = ...) -> None: ...
 
 class TreeJobProgress(_message.Message):
-    __slots__ = ("state", "counting", "entries_total", "entries_done", "batches_done", "owners_not_kept", "warnings")
+    __slots__ = ("state", "counting", "entries_total", "entries_done", "batches_done", "owners_not_kept", "warnings", "complete", "incomplete_error")
     STATE_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_TOTAL_FIELD_NUMBER: _ClassVar[int]
@@ -223,6 +223,8 @@ class TreeJobProgress(_message.Message):
     BATCHES_DONE_FIELD_NUMBER: _ClassVar[int]
     OWNERS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_ERROR_FIELD_NUMBER: _ClassVar[int]
     state: TreeJobState
     counting: bool
     entries_total: int
@@ -230,7 +232,9 @@ class TreeJobProgress(_message.Message):
     batches_done: int
     owners_not_kept: int
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, state: _Optional[_Union[TreeJobState, str]] = ..., counting: _Optional[bool] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., batches_done: _Optional[int] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    complete: bool
+    incomplete_error: _status_pb2.Status
+    def __init__(self, state: _Optional[_Union[TreeJobState, str]] = ..., counting: _Optional[bool] = ..., entries_total: _Optional[int] = ..., entries_done: _Optional[int] = ..., batches_done: _Optional[int] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., complete: _Optional[bool] = ..., incomplete_error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class TreeJob(_message.Message):
     __slots__ = ("job_id", "request", "progress", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers")

@@ -791,6 +791,11 @@ pub enum ErrorReason {
     /// There is no tree job with that id (NOT_FOUND with ResourceInfo), or a tree job cannot go on. The batches that are
     /// done stay. Start a new job for the rest.
     TreeJob = 65,
+    /// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
+    /// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
+    /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `paths_failed`,
+    /// `paths_left`, `hard_links_not_kept`, `nothing_selected`. The last three apply only to restores, undos and imports.
+    JobIncomplete = 66,
     /// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
     /// RetryInfo. Repeat with the same request_id.
     IndexUnavailable = 80,
@@ -817,7 +822,8 @@ pub enum ErrorReason {
     /// replica.
     ReplicaDraining = 101,
     /// The change may have been committed or not: the outcome is UNKNOWN, and so is the gRPC code. Repeat the call with
-    /// the request_id in the metadata. Once the volume answers, that returns the result.
+    /// the request_id in the metadata. Once the volume answers, that returns the result. The code is UNAVAILABLE
+    /// when the replica hangs or stops and the request has a request_id, so that clients repeat it at another replica.
     OutcomeUnknown = 102,
     /// This server does not support the RPC, or one of its fields, yet. UNIMPLEMENTED. Do without it.
     NotImplemented = 103,
@@ -856,6 +862,7 @@ impl ErrorReason {
             Self::RecoveryState => "ERROR_REASON_RECOVERY_STATE",
             Self::RecoveryCapture => "ERROR_REASON_RECOVERY_CAPTURE",
             Self::TreeJob => "ERROR_REASON_TREE_JOB",
+            Self::JobIncomplete => "ERROR_REASON_JOB_INCOMPLETE",
             Self::IndexUnavailable => "ERROR_REASON_INDEX_UNAVAILABLE",
             Self::VolumeUnavailable => "ERROR_REASON_VOLUME_UNAVAILABLE",
             Self::VolumeFull => "ERROR_REASON_VOLUME_FULL",
@@ -897,6 +904,7 @@ impl ErrorReason {
             "ERROR_REASON_RECOVERY_STATE" => Some(Self::RecoveryState),
             "ERROR_REASON_RECOVERY_CAPTURE" => Some(Self::RecoveryCapture),
             "ERROR_REASON_TREE_JOB" => Some(Self::TreeJob),
+            "ERROR_REASON_JOB_INCOMPLETE" => Some(Self::JobIncomplete),
             "ERROR_REASON_INDEX_UNAVAILABLE" => Some(Self::IndexUnavailable),
             "ERROR_REASON_VOLUME_UNAVAILABLE" => Some(Self::VolumeUnavailable),
             "ERROR_REASON_VOLUME_FULL" => Some(Self::VolumeFull),
@@ -953,6 +961,10 @@ pub struct GetReportRequest {
     /// Also returns the activity of each step of the window, for charts.
     #[prost(bool, tag="3")]
     pub include_series: bool,
+    /// Returns only `snapshot_time` and `availability`, and so counts neither history nor locks. A replica before 0.5.0
+    /// ignores it, and returns the whole report without `availability`.
+    #[prost(bool, tag="4")]
+    pub availability_only: bool,
 }
 /// How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
 #[derive(Clone, Copy, PartialEq, ::prost::Message)]
@@ -1108,6 +1120,14 @@ pub struct ReplicaReport {
     /// Its long calls and background work at `heartbeat_time`, the oldest first; at most 50. Empty for a replica before 0.4.0.
     #[prost(message, repeated, tag="17")]
     pub tasks: ::prost::alloc::vec::Vec<TaskReport>,
+    /// The address at which it listens: the first TCP address, or else its socket. The host's name stands for a wildcard.
+    /// For a replica that has reported none, its host, a slash and the end of `incarnation`. Empty when a replica before
+    /// 0.5.0 answers.
+    #[prost(string, tag="18")]
+    pub address: ::prost::alloc::string::String,
+    /// True when it has not ended, but its report is overdue. `state` is then the last one that it reported.
+    #[prost(bool, tag="19")]
+    pub silent: bool,
 }
 /// A long call or a piece of background work that is under way.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1191,6 +1211,39 @@ pub struct VolumeReport {
     #[prost(message, optional, tag="14")]
     pub latency: ::core::option::Option<::prost_types::Duration>,
 }
+/// A replica or Redis server that is missing now. A replica is listed until another one replaces it, or for a week. Each
+/// replica that begins to serve replaces one: that of the same address, or else the last one to leave before its start.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Outage {
+    /// What has failed.
+    #[prost(enumeration="OutageKind", tag="1")]
+    pub kind: i32,
+    /// The address of the replica or server, as in ReplicaReport and RedisReport.
+    #[prost(string, tag="2")]
+    pub address: ::prost::alloc::string::String,
+    /// What happened and what to do, for people.
+    #[prost(string, tag="3")]
+    pub message: ::prost::alloc::string::String,
+    /// The replica's run. Empty for Redis.
+    #[prost(string, tag="4")]
+    pub incarnation: ::prost::alloc::string::String,
+    /// When the replica was last known to work. Unset for Redis.
+    #[prost(message, optional, tag="5")]
+    pub last_seen_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// For Redis, the addresses of the replicas that get no answer. Replicas before 0.5.0 do not report that.
+    #[prost(string, repeated, tag="6")]
+    pub replicas: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Which parts of the cluster work now.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Availability {
+    /// The replicas that are in the state SERVING and not silent, also those that cannot reach Redis.
+    #[prost(int32, tag="1")]
+    pub replicas_serving: i32,
+    /// Replicas first, then Redis servers. Empty when nothing is missing.
+    #[prost(message, repeated, tag="2")]
+    pub outages: ::prost::alloc::vec::Vec<Outage>,
+}
 /// The state of the service.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetReportResponse {
@@ -1242,6 +1295,9 @@ pub struct GetReportResponse {
     /// A sentence for each part of this report that is missing or incomplete.
     #[prost(string, repeated, tag="16")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Which parts work now, whatever the window is. Unset when a replica before 0.5.0 answers.
+    #[prost(message, optional, tag="17")]
+    pub availability: ::core::option::Option<Availability>,
 }
 /// The events to watch.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1582,6 +1638,43 @@ impl ReplicaState {
         }
     }
 }
+/// What has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum OutageKind {
+    /// Not used by the server.
+    Unspecified = 0,
+    /// A replica has ended without being told to stop.
+    ReplicaDead = 1,
+    /// A replica has not reported for twice `reportMs` plus `incarnationDeadMs`, and is not known to be dead.
+    ReplicaSilent = 2,
+    /// A Redis server does not answer one or more of the serving replicas.
+    RedisUnreachable = 3,
+}
+impl OutageKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "OUTAGE_KIND_UNSPECIFIED",
+            Self::ReplicaDead => "OUTAGE_KIND_REPLICA_DEAD",
+            Self::ReplicaSilent => "OUTAGE_KIND_REPLICA_SILENT",
+            Self::RedisUnreachable => "OUTAGE_KIND_REDIS_UNREACHABLE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "OUTAGE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "OUTAGE_KIND_REPLICA_DEAD" => Some(Self::ReplicaDead),
+            "OUTAGE_KIND_REPLICA_SILENT" => Some(Self::ReplicaSilent),
+            "OUTAGE_KIND_REDIS_UNREACHABLE" => Some(Self::RedisUnreachable),
+            _ => None,
+        }
+    }
+}
 /// How soon an event needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1648,7 +1741,7 @@ pub struct StartCaptureResponse {
     pub capture: ::core::option::Option<Capture>,
 }
 /// The counts of a capture. An entry is a file, a link or a directory.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CaptureProgress {
     /// The state.
     #[prost(enumeration="CaptureState", tag="1")]
@@ -1697,6 +1790,13 @@ pub struct CaptureProgress {
     /// files that keep changing.
     #[prost(bool, tag="41")]
     pub limited_by_older_replica: bool,
+    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+    /// nor `incomplete_error`.
+    #[prost(bool, tag="50")]
+    pub complete: bool,
+    /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+    #[prost(message, optional, tag="51")]
+    pub incomplete_error: ::core::option::Option<::tonic_types::pb::Status>,
 }
 /// The room that a capture may need.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1914,6 +2014,15 @@ pub struct StatusSummary {
     /// How many of the changed entries are `unsteady`.
     #[prost(int64, tag="40")]
     pub entries_unsteady: i64,
+    /// What the counts mean. Only in the summary. A replica before version 0.5 sets neither this nor the next two fields.
+    #[prost(enumeration="Protection", tag="30")]
+    pub protection: i32,
+    /// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
+    #[prost(bool, tag="31")]
+    pub alarm_open: bool,
+    /// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
+    #[prost(bool, tag="32")]
+    pub safe: bool,
 }
 /// One event of a comparison.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2036,6 +2145,9 @@ pub struct ListCaptureSchedulesRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
+    /// Also asks for the `coverage` of this path. Empty is the whole volume. A replica before version 0.5 ignores it.
+    #[prost(string, optional, tag="30")]
+    pub coverage_path: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The schedules of a volume.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2043,6 +2155,9 @@ pub struct ListCaptureSchedulesResponse {
     /// The schedules, sorted by path.
     #[prost(message, repeated, tag="1")]
     pub schedules: ::prost::alloc::vec::Vec<CaptureSchedule>,
+    /// Set with `coverage_path`.
+    #[prost(message, optional, tag="30")]
+    pub coverage: ::core::option::Option<PathCoverage>,
 }
 /// The globs to try.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2063,6 +2178,39 @@ pub struct CheckExcludesResponse {
     /// Sentences for people. Empty when every glob does what it seems to.
     #[prost(string, repeated, tag="1")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// How captures and restore points cover a path, as far as the caller may know.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PathCoverage {
+    /// The scheduled trees at, above and below the path, the captured ones at and above it, and the topmost of the
+    /// others. Those with a problem come first.
+    #[prost(message, repeated, tag="1")]
+    pub trees: ::prost::alloc::vec::Vec<TreeCoverage>,
+}
+/// One tree that has a schedule, a capture or a snapshot.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TreeCoverage {
+    /// The tree. Empty is the whole volume.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// Its own schedule, if any, without `exclude` and `last_capture`.
+    #[prost(message, optional, tag="2")]
+    pub schedule: ::core::option::Option<CaptureSchedule>,
+    /// The end of its last complete capture. Unset when none is recorded.
+    #[prost(message, optional, tag="3")]
+    pub capture_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// What is wrong with its captures, for people. Empty when nothing is.
+    #[prost(string, tag="4")]
+    pub problem: ::prost::alloc::string::String,
+    /// How many snapshots of schedules and callers have all of it.
+    #[prost(int32, tag="5")]
+    pub restore_point_count: i32,
+    /// When the oldest of them was made.
+    #[prost(message, optional, tag="6")]
+    pub oldest_restore_point_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// When the newest of them was made.
+    #[prost(message, optional, tag="7")]
+    pub newest_restore_point_time: ::core::option::Option<::prost_types::Timestamp>,
 }
 /// How far a capture has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -2146,6 +2294,51 @@ impl EntryState {
         }
     }
 }
+/// How much of a live tree its history has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum Protection {
+    /// The replica does not tell.
+    Unspecified = 0,
+    /// No entry differs from its history.
+    Complete = 1,
+    /// No file differs. Some directories have no revision of their mode and owner.
+    Files = 2,
+    /// A schedule will capture all that differs, and less than a fifth of the entries are changed or deleted.
+    Pending = 3,
+    /// More differs, no schedule covers it, or no capture can store it.
+    Incomplete = 4,
+    /// Nothing is at the path.
+    Gone = 5,
+}
+impl Protection {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PROTECTION_UNSPECIFIED",
+            Self::Complete => "PROTECTION_COMPLETE",
+            Self::Files => "PROTECTION_FILES",
+            Self::Pending => "PROTECTION_PENDING",
+            Self::Incomplete => "PROTECTION_INCOMPLETE",
+            Self::Gone => "PROTECTION_GONE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PROTECTION_UNSPECIFIED" => Some(Self::Unspecified),
+            "PROTECTION_COMPLETE" => Some(Self::Complete),
+            "PROTECTION_FILES" => Some(Self::Files),
+            "PROTECTION_PENDING" => Some(Self::Pending),
+            "PROTECTION_INCOMPLETE" => Some(Self::Incomplete),
+            "PROTECTION_GONE" => Some(Self::Gone),
+            _ => None,
+        }
+    }
+}
 /// The entry to describe.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StatFileRequest {
@@ -2158,6 +2351,9 @@ pub struct StatFileRequest {
     /// As in ListFilesRequest.
     #[prost(bool, tag="3")]
     pub verify: bool,
+    /// Asks for `resolution` in place of `file`. The path need not exist. A replica before version 0.5 ignores it.
+    #[prost(message, optional, tag="30")]
+    pub resolve: ::core::option::Option<PathQuery>,
 }
 /// The entry at the path.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2166,6 +2362,9 @@ pub struct StatFileResponse {
     /// PATH_INVALID; ListFiles lists these.
     #[prost(message, optional, tag="1")]
     pub file: ::core::option::Option<FileInfo>,
+    /// Set with `resolve`.
+    #[prost(message, optional, tag="30")]
+    pub resolution: ::core::option::Option<PathResolution>,
 }
 /// The directory to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2925,6 +3124,9 @@ pub struct WatchFilesResponse {
     /// Give this back as `resume_token` to continue after this event.
     #[prost(string, tag="1")]
     pub resume_token: ::prost::alloc::string::String,
+    /// In the first event: what the watch does not reach, such as the releases of a deployed path. For people.
+    #[prost(string, repeated, tag="30")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// What happened.
     #[prost(oneof="watch_files_response::Event", tags="2, 3, 4")]
     pub event: ::core::option::Option<watch_files_response::Event>,
@@ -2944,6 +3146,34 @@ pub mod watch_files_response {
         #[prost(message, tag="4")]
         Heartbeat(super::WatchHeartbeat),
     }
+}
+/// Asks where the files of a path lie.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PathQuery {
+    /// Unset means now.
+    #[prost(message, optional, tag="1")]
+    pub point: ::core::option::Option<Point>,
+}
+/// Where the files of a path lie. A deployed path is a link `PATH` to `PATH.releases/N`, or a path below that link.
+/// Reads, captures, snapshots, exports and restores of it work on the release, and need their rights for both paths.
+/// The service follows no other link, and no link in a write.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PathResolution {
+    /// The symbolic link at or above the path. Empty for none, and for one that the caller may not read.
+    #[prost(string, tag="1")]
+    pub link_path: ::prost::alloc::string::String,
+    /// Its target.
+    #[prost(bytes="bytes", tag="2")]
+    pub link_target: ::prost::bytes::Bytes,
+    /// The release that the link leads to now. Zero for a link that no deploy has made.
+    #[prost(int64, tag="3")]
+    pub current_release: i64,
+    /// The path within the release that was served at the point. Empty if the point has no files of a release.
+    #[prost(string, tag="4")]
+    pub release_path: ::prost::alloc::string::String,
+    /// For people: what a call misses that acts on the link itself.
+    #[prost(string, tag="5")]
+    pub link_warning: ::prost::alloc::string::String,
 }
 /// A remark about one path.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3085,6 +3315,10 @@ pub struct ListDeletedRequest {
     /// The `next_page_token` of the page before, with all other fields as they were. Empty means the first page.
     #[prost(string, tag="5")]
     pub page_token: ::prost::alloc::string::String,
+    /// Asks for `summary` in place of a page. The call reads the whole tree. INVALID_ARGUMENT when the path exists.
+    /// A replica before version 0.5 ignores it.
+    #[prost(bool, tag="30")]
+    pub summarize: bool,
 }
 /// A path that is gone.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3112,6 +3346,9 @@ pub struct ListDeletedResponse {
     /// The `page_token` for the next page. Empty means that this was the last page.
     #[prost(string, tag="2")]
     pub next_page_token: ::prost::alloc::string::String,
+    /// Set with `summarize`.
+    #[prost(message, optional, tag="30")]
+    pub summary: ::core::option::Option<DeletionSummary>,
 }
 /// The tree whose operations to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3302,6 +3539,23 @@ pub struct GetUsageResponse {
     /// because the service may not list them.
     #[prost(int64, tag="3")]
     pub left_out: i64,
+}
+/// How to bring back a deleted file or directory.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeletionSummary {
+    /// Set if the path was last a file or link. UndeleteFile brings it back, and no other field is set.
+    #[prost(message, optional, tag="1")]
+    pub file: ::core::option::Option<DeletedEntry>,
+    /// The `as_of_time` that restores the directory as it was before its deletion.
+    #[prost(message, optional, tag="2")]
+    pub restore_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// How many files were deleted before that time, and so do not come back.
+    #[prost(int64, tag="3")]
+    pub files_deleted_earlier: i64,
+    /// Set if captures may have split the deletion, so that `restore_time` gives only its last part. To add the rest,
+    /// restore each of these times in this order, with the policy NEVER. At most five.
+    #[prost(message, repeated, tag="4")]
+    pub earlier_times: ::prost::alloc::vec::Vec<::prost_types::Timestamp>,
 }
 /// How a path differs between two points.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -4120,7 +4374,8 @@ pub struct StartRestoreRequest {
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
     /// The path of the file, or with `tree` of the directory. It need not exist now. With `tree`, empty means the whole
-    /// volume.
+    /// volume. For a deployed path, the job restores the release of the point, and switches the link to it if no file has
+    /// failed or was left. A path below the link is restored into the current release.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
     /// Restores everything at and below `path`. Without this, one file.
@@ -4225,6 +4480,9 @@ pub struct StartRestoreResponse {
     /// The W3C trace id, 32 lower-case hex digits.
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
+    /// For people: the snapshot may hold damage, or has only the link of a deployed path.
+    #[prost(string, repeated, tag="30")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The progress of a restore. Counts never fall, even when another replica takes over.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4306,6 +4564,20 @@ pub struct RestoreProgress {
     /// Up to three of those.
     #[prost(string, repeated, tag="43")]
     pub undated_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+    /// nor `incomplete_error`.
+    #[prost(bool, tag="50")]
+    pub complete: bool,
+    /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+    #[prost(message, optional, tag="51")]
+    pub incomplete_error: ::core::option::Option<::tonic_types::pb::Status>,
+    /// For a progress bar: `files_done`, plus the files that a transaction has staged and not yet committed. It never
+    /// falls while the job runs, and equals `files_done` at the end. Zero from a replica up to version 0.4.0.
+    #[prost(int64, tag="52")]
+    pub files_processed: i64,
+    /// The same for `bytes_done`. The staged part is an estimate.
+    #[prost(int64, tag="53")]
+    pub bytes_processed: i64,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4651,6 +4923,9 @@ pub struct ApplyRetentionResponse {
     /// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
     #[prost(string, tag="11")]
     pub incomplete: ::prost::alloc::string::String,
+    /// What the call does not reach, such as the releases of a deployed path. For people.
+    #[prost(string, repeated, tag="30")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The revisions to purge.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4802,6 +5077,9 @@ pub struct SetRetentionResponse {
     /// All policies, sorted by path.
     #[prost(message, repeated, tag="1")]
     pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+    /// What the new policies do not reach, such as the releases of a deployed path. For people.
+    #[prost(string, repeated, tag="30")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// What to export: at most 1,000,000 files and directories.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4990,6 +5268,10 @@ pub struct CloseIncidentResponse {
     /// The incident, with its `resolve_time`.
     #[prost(message, optional, tag="1")]
     pub incident: ::core::option::Option<Incident>,
+    /// The snapshots that stay and may hold its damage. Unset if the alarm was closed before and no mark of it is stored,
+    /// and at a replica before version 0.5.
+    #[prost(message, optional, tag="30")]
+    pub suspects: ::core::option::Option<SuspectSnapshots>,
 }
 /// The incidents to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5177,6 +5459,13 @@ pub struct PruneMirrorResponse {
     #[prost(int64, tag="3")]
     pub bytes_removed: i64,
 }
+/// The snapshots that may hold the damage of one alarm.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SuspectSnapshots {
+    /// Their names, oldest first.
+    #[prost(string, repeated, tag="1")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 /// What a restore does with existing files. A file that already has the right content and mode is always skipped, so a
 /// repeated restore only does what is left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -5229,9 +5518,10 @@ pub enum RestoreState {
     Pending = 1,
     /// It searches for files to restore, and restores them.
     Running = 2,
-    /// It has ended, and every selected file is restored.
+    /// It has ended, and no file has failed. Only `complete` in the progress says that all was done.
     Succeeded = 3,
-    /// It has ended. Some files are restored; others failed and are as they were. The items say which.
+    /// It has ended. Some files are restored; others failed, or an undo has left them alone, and they are as they were.
+    /// The items say which.
     PartiallyFailed = 4,
     /// It ended early, for the reason in `error`. Files that it had not reached are as they were.
     Failed = 5,
@@ -5451,6 +5741,10 @@ pub struct Snapshot {
     /// How many files its capture has stored as unsteady revisions, as Revision describes them.
     #[prost(int64, tag="40")]
     pub unsteady_count: i64,
+    /// True if it may hold the damage of an alarm: it was made after the alarm's good state, and before the alarm was
+    /// closed. The mark outlasts the alarm. A replica before version 0.5 never sets it.
+    #[prost(bool, tag="30")]
+    pub suspect: bool,
 }
 /// What to make a snapshot of.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5922,7 +6216,7 @@ pub struct StartTreeJobResponse {
     pub job: ::core::option::Option<TreeJob>,
 }
 /// The counts of a tree job. An entry is a file, a link or a directory.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TreeJobProgress {
     /// The state.
     #[prost(enumeration="TreeJobState", tag="1")]
@@ -5945,6 +6239,13 @@ pub struct TreeJobProgress {
     /// As in MutationResult, for all batches. It lacks the same batches.
     #[prost(string, repeated, tag="7")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
+    /// nor `incomplete_error`.
+    #[prost(bool, tag="50")]
+    pub complete: bool,
+    /// Set once the job has ended and is not `complete`: the error to raise, with the reason JOB_INCOMPLETE.
+    #[prost(message, optional, tag="51")]
+    pub incomplete_error: ::core::option::Option<::tonic_types::pb::Status>,
 }
 /// A job that moves, deletes or copies a tree in batches.
 #[derive(Clone, PartialEq, ::prost::Message)]
