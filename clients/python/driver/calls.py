@@ -11,6 +11,7 @@ from driver.values import message, messages
 from safefile import FileEdit, LockTarget, Transaction
 from safefile.v1.file_ops_service_pb2 import LeftOutEntry
 from safefile.v1.lock_service_pb2 import LOCK_MODE_SHARED, LOCK_SCOPE_SUBTREE
+from safefile.v1.recovery_service_pb2 import UndoSelector
 
 
 class Call(NamedTuple):
@@ -146,8 +147,7 @@ def upload(args: Arguments) -> Call:
     )
 
 
-def start_restore(args: Arguments) -> Call:
-    path, options = args.needed("path"), args.call()
+def _restore_options(args: Arguments) -> dict[str, Any]:
     given = args.given(
         as_of_operation="asOfOperation",
         as_of_snapshot="asOfSnapshot",
@@ -162,9 +162,34 @@ def start_restore(args: Arguments) -> Call:
         priority="priority",
         labels="labels",
     )
-    as_of = args.timestamp("asOfTime")
+    return {"as_of": args.timestamp("asOfTime"), **given, **args.call()}
+
+
+def _awaited(method: str, *arguments: Any, **options: Any) -> Call:
+    progress: list[Any] = []
     return Call(
-        lambda client: client.start_restore(path, as_of=as_of, **given, **options),
+        lambda client: getattr(client, method)(*arguments, on_progress=progress.append, **options),
+        lambda restore: {"restore": message(restore), "progress": messages(progress)},
+    )
+
+
+def run_restore(args: Arguments) -> Call:
+    return _awaited("run_restore", args.needed("path"), **_restore_options(args))
+
+
+def run_undo(args: Arguments) -> Call:
+    changes = UndoSelector(operation_id=args.needed("operationId"))
+    return _awaited("run_undo", args.needed("path"), changes, **args.call())
+
+
+def wait_for_restore(args: Arguments) -> Call:
+    return _awaited("wait_for_restore", args.needed("restoreId"), **args.call())
+
+
+def start_restore(args: Arguments) -> Call:
+    path, options = args.needed("path"), _restore_options(args)
+    return Call(
+        lambda client: client.start_restore(path, **options),
         lambda answer: {"restoreId": answer.restore_id, "restore": message(answer.restore)},
     )
 
@@ -206,6 +231,9 @@ CALLS: dict[str, Callable[[Arguments], Call]] = {
     "transaction": transaction,
     "upload": upload,
     "startRestore": start_restore,
+    "runRestore": run_restore,
+    "runUndo": run_undo,
+    "waitForRestore": wait_for_restore,
     "acquire": acquire,
     "renew": renew,
     "release": release,

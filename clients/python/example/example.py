@@ -9,7 +9,6 @@ from contextlib import suppress
 
 import safefile
 from safefile.v1.common_pb2 import RevisionKind
-from safefile.v1.recovery_service_pb2 import RestoreState
 
 ADDRESS = os.environ.get("SAFEFILE_ADDRESS", "127.0.0.1:7420")
 DIRECTORY = os.environ.get("SAFEFILE_DIRECTORY", "example")
@@ -85,14 +84,14 @@ def upload(client: safefile.Client) -> None:
 def restore(client: safefile.Client, operation: str) -> None:
     # [restore]
     client.remove(f"{DIRECTORY}/tree", recursive=True)
-    # Back to the state right after that operation.
-    restore_id = client.start_restore(f"{DIRECTORY}/tree", tree=True, as_of_operation=operation).restore_id
-    for event in client.watch_restore(restore_id):
-        if event.HasField("progress"):
-            progress = event.progress
-            print(f"{progress.files_done} of {progress.files_total} files", file=sys.stderr)
-    state = RestoreState.Name(progress.state).removeprefix("RESTORE_STATE_")
-    print(f"restore: {progress.files_done} of {progress.files_total} files, {state}")
+    # Back to the state right after that operation. This raises JOB_INCOMPLETE unless every file is back.
+    job = client.run_restore(
+        f"{DIRECTORY}/tree",
+        tree=True,
+        as_of_operation=operation,
+        on_progress=lambda now: print(f"{now.files_processed} of {now.files_total} files", file=sys.stderr),
+    )
+    print(f"restore: {job.progress.files_done} of {job.progress.files_total} files, SUCCEEDED")
     # [end]
 
 

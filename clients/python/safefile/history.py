@@ -283,12 +283,15 @@ class History:
         return self._start(request, options)
 
     def watch_restore(
-        self, restore_id: str, *, cursor: str = "", cancel: Cancellation | None = None
+        self, restore_id: str, *, cursor: str = "", notable_only: bool = False, cancel: Cancellation | None = None
     ) -> Watch[v1.WatchRestoreResponse]:
-        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica."""
+        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica.
+
+        `notable_only` lets the service leave out the items that have neither an error nor a note.
+        """
 
         def start(position: str) -> Incoming[v1.WatchRestoreResponse]:
-            request = v1.WatchRestoreRequest(restore_id=restore_id, cursor=position)
+            request = v1.WatchRestoreRequest(restore_id=restore_id, cursor=position, notable_only=notable_only)
             return self._recovery.WatchRestore(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)

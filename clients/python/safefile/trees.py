@@ -9,9 +9,9 @@ from typing import Unpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile import requests
+from safefile.awaited_restores import AwaitedRestores
 from safefile.change_tree import change_tree
 from safefile.connection import Connection
-from safefile.history import History
 from safefile.keywords import checks_keywords
 from safefile.options import ChangeOptions, TreeOptions
 from safefile.path import StrPath
@@ -23,7 +23,7 @@ from safefile.v1.tree_service_pb2 import TreeResult
 
 
 @checks_keywords
-class Trees(History):
+class Trees(AwaitedRestores):
     """A part of `Client`."""
 
     def __init__(self, settings: Settings, connection: Connection) -> None:

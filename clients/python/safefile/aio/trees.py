@@ -8,9 +8,9 @@ from typing import Unpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile import requests
+from safefile.aio.awaited_restores import AwaitedRestores
 from safefile.aio.change_tree import change_tree
 from safefile.aio.connection import Connection
-from safefile.aio.history import History
 from safefile.keywords import checks_keywords
 from safefile.options import ChangeOptions, TreeOptions
 from safefile.path import StrPath
@@ -22,7 +22,7 @@ from safefile.v1.tree_service_pb2 import TreeResult
 
 
 @checks_keywords
-class Trees(History):
+class Trees(AwaitedRestores):
     """A part of `Client`."""
 
     def __init__(self, settings: Settings, connection: Connection) -> None:
