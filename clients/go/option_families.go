@@ -120,8 +120,20 @@ type TransactionOption interface {
 // [KeepExisting], [OverwritePolicy], [KeepTimes], [AllowWriters], [Include], [Exclude], [DeleteExtra], [ToPath],
 // [DryRun], [JobUnderLock].
 type RestoreOption interface {
-	apply(*settings)
+	RunRestoreOption
 	isRestore()
+}
+
+// RunRestoreOption is taken by [Client.RunRestore] and [Client.RunUndo]: each [RestoreOption] and [RestoreWaitOption].
+type RunRestoreOption interface {
+	apply(*settings)
+	isRunRestore()
+}
+
+// RestoreWaitOption is taken by [Client.WaitForRestore]: [OnRestoreProgress], [OnRestoreItem].
+type RestoreWaitOption interface {
+	RunRestoreOption
+	isRestoreWait()
 }
 
 // LockOption is taken by [Locks.Acquire] and what builds on it: [InVolume], [TTL], [LockWait], [Priority],
@@ -167,6 +179,7 @@ type (
 	inMakeDirectory struct{}
 	inRemove        struct{}
 	inTransaction   struct{}
+	inRestoreWait   struct{}
 	inRestore       struct{}
 	inLock          struct{}
 	inRenew         struct{}
@@ -212,6 +225,9 @@ func (inCopy) isCopy()                   {}
 func (inMakeDirectory) isMakeDirectory() {}
 func (inRemove) isRemove()               {}
 func (inTransaction) isTransaction()     {}
+func (inRestoreWait) isRestoreWait()     {}
+func (inRestoreWait) isRunRestore()      {}
+func (inRestore) isRunRestore()          {}
 func (inRestore) isRestore()             {}
 func (inLock) isLock()                   {}
 func (inRenew) isRenew()                 {}

@@ -231,3 +231,19 @@ func AtOrBelow(path string) LockFilterOption {
 func ClientLocksOnly() LockFilterOption {
 	return LockFilterOption{option: func(s *settings) { s.lock.clientLocksOnly = true }}
 }
+
+// RestoreReportOption is taken by the calls that wait for a restore.
+type RestoreReportOption struct {
+	option
+	inRestoreWait
+}
+
+// OnRestoreProgress is called with each progress, also the last. For a bar, use FilesProcessed or BytesProcessed.
+func OnRestoreProgress(tell func(*safefilev1.RestoreProgress)) RestoreReportOption {
+	return RestoreReportOption{option: func(s *settings) { s.restore.onProgress = tell }}
+}
+
+// OnRestoreItem is called for each path that has an error or a note, as all have that failed or were left alone.
+func OnRestoreItem(tell func(*safefilev1.RestoreItem)) RestoreReportOption {
+	return RestoreReportOption{option: func(s *settings) { s.restore.onItem = tell }}
+}

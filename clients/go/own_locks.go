@@ -114,6 +114,8 @@ func lockUseOf(request proto.Message) (use lockUse) {
 		use.takesLock, use.lockID = true, request.GetOptions().GetLockId()
 	case *safefilev1.CreateSnapshotRequest:
 		use.takesLock, use.lockID = true, request.GetLockId()
+	case *safefilev1.StartRestoreRequest:
+		use.takesLock, use.lockID, use.isJob = true, request.GetLockId(), true
 	case *safefilev1.StartTreeJobRequest:
 		use.takesLock, use.lockID, use.isJob = true, request.GetLockId(), true
 	}
@@ -152,6 +154,10 @@ func isBelow(path, directory string) bool {
 
 // pathsOf returns the paths and target paths of a request and its steps.
 func pathsOf(request proto.Message, steps []proto.Message) (paths []string) {
+	// A restore to another path does not change its source.
+	if restore, ok := request.(*safefilev1.StartRestoreRequest); ok && restore.GetTargetPath() != "" {
+		return []string{restore.GetTargetPath()}
+	}
 	var visit func(protoreflect.Message)
 	visit = func(message protoreflect.Message) {
 		// An empty path is the root, and Range leaves it out.

@@ -89,7 +89,12 @@ func (c *Client) Rollback(
 func (c *Client) StartRestore(
 	ctx context.Context, path string, point Point, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {
-	s := settingsOf(c, options)
+	return c.startRestore(ctx, path, point, settingsOf(c, options))
+}
+
+func (c *Client) startRestore(
+	ctx context.Context, path string, point Point, s *settings,
+) (*safefilev1.StartRestoreResponse, error) {
 	if err := s.checkGuards(); err != nil {
 		return nil, err
 	}
@@ -111,13 +116,20 @@ func (c *Client) StartRestore(
 func (c *Client) WatchRestore(
 	ctx context.Context, restoreID string, options ...RestoreWatchOption,
 ) iter.Seq2[*safefilev1.WatchRestoreResponse, error] {
-	s := settingsOf(c, options)
+	return c.watchRestore(ctx, restoreID, settingsOf(c, options).resumeToken, false)
+}
+
+func (c *Client) watchRestore(
+	ctx context.Context, restoreID, from string, notableOnly bool,
+) iter.Seq2[*safefilev1.WatchRestoreResponse, error] {
 	start := func(
 		ctx context.Context, cursor string,
 	) (grpc.ServerStreamingClient[safefilev1.WatchRestoreResponse], error) {
-		return c.recovery.WatchRestore(ctx, &safefilev1.WatchRestoreRequest{RestoreId: restoreID, Cursor: cursor})
+		return c.recovery.WatchRestore(ctx, &safefilev1.WatchRestoreRequest{
+			RestoreId: restoreID, Cursor: cursor, NotableOnly: notableOnly,
+		})
 	}
-	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
+	return follow(ctx, c.conn, from, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
 }
 
 // Undo starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below
@@ -125,9 +137,13 @@ func (c *Client) WatchRestore(
 func (c *Client) Undo(
 	ctx context.Context, path string, changes *safefilev1.UndoSelector, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {
-	return c.StartRestore(ctx, path, Point{apply: func(request *safefilev1.StartRestoreRequest) {
+	return c.StartRestore(ctx, path, undoPoint(changes), options...)
+}
+
+func undoPoint(changes *safefilev1.UndoSelector) Point {
+	return Point{apply: func(request *safefilev1.StartRestoreRequest) {
 		request.Tree, request.Point = true, &safefilev1.StartRestoreRequest_Undo{Undo: changes}
-	}}, options...)
+	}}
 }
 
 // StartPlan starts a job that does exactly what the dry run with this id has listed. Of the options, only [InVolume],

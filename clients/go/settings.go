@@ -73,6 +73,8 @@ type restoreSettings struct {
 	deleteExtra  bool
 	targetPath   string
 	dryRun       bool
+	onProgress   func(*safefilev1.RestoreProgress)
+	onItem       func(*safefilev1.RestoreItem)
 }
 
 type lockSettings struct {

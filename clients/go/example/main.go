@@ -160,23 +160,15 @@ func restore(ctx context.Context, client *safefile.Client, directory, operation 
 	if _, err := client.Remove(ctx, tree, safefile.Recursive()); err != nil {
 		return err
 	}
-	// Back to the state right after the transaction.
-	started, err := client.StartRestore(ctx, tree, safefile.AsOfOperation(operation), safefile.Tree())
+	report := safefile.OnRestoreProgress(func(now *safefilev1.RestoreProgress) {
+		fmt.Fprintf(os.Stderr, "%d of %d files\n", now.FilesProcessed, now.FilesTotal)
+	})
+	// Back to the state right after the transaction. This fails with JOB_INCOMPLETE unless every file is back.
+	job, err := client.RunRestore(ctx, tree, safefile.AsOfOperation(operation), safefile.Tree(), report)
 	if err != nil {
 		return err
 	}
-	var last *safefilev1.RestoreProgress
-	for event, err := range client.WatchRestore(ctx, started.RestoreId) {
-		if err != nil {
-			return err
-		}
-		if progress := event.GetProgress(); progress != nil {
-			last = progress
-			fmt.Fprintf(os.Stderr, "%d of %d files\n", progress.FilesDone, progress.FilesTotal)
-		}
-	}
-	state := last.GetState().String()[len("RESTORE_STATE_"):]
-	fmt.Printf("restore: %d of %d files, %s\n", last.GetFilesRestored(), last.GetFilesTotal(), state)
+	fmt.Printf("restore: %d of %d files, SUCCEEDED\n", job.Progress.FilesRestored, job.Progress.FilesTotal)
 	// [end]
 	return nil
 }

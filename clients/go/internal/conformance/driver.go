@@ -44,6 +44,7 @@ var verbs = map[string]func(*call) (any, error){
 	"move": move, "copy": copyFile, "makeDirectory": makeDirectory, "remove": remove, "rollback": rollback,
 	"transaction": transaction, "changeTree": changeTree,
 	"startRestore": startRestore, "watchRestore": watchRestore,
+	"runRestore": runRestore, "runUndo": runUndo, "waitForRestore": waitForRestore,
 	"watch": startWatch, "watchNext": watchNext, "watchStop": watchStop,
 	"acquire": acquire, "renew": renew, "release": release, "listLocks": listLocks, "breakLock": breakLock,
 	"hold": hold, "held": isHeld, "unhold": unhold,

@@ -6,9 +6,13 @@ import (
 	"time"
 
 	safefile "github.com/safefile/safefile/clients/go"
+	v1 "github.com/safefile/safefile/clients/go/safefilev1"
 )
 
-func startRestore(c *call) (any, error) {
+func startRestore(c *call) (any, error) { return restore(c, false) }
+func runRestore(c *call) (any, error)   { return restore(c, true) }
+
+func restore(c *call, isAwaited bool) (any, error) {
 	var args struct {
 		callArgs
 		Path          string            `json:"path"`
@@ -69,6 +73,15 @@ func startRestore(c *call) (any, error) {
 	}
 	ctx, cancel := args.context(c.ctx)
 	defer cancel()
+	if isAwaited {
+		return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
+			given := []safefile.RunRestoreOption{report}
+			for _, option := range with.list {
+				given = append(given, option)
+			}
+			return c.client.RunRestore(ctx, args.Path, point, given...)
+		})
+	}
 	found, err := c.client.StartRestore(ctx, args.Path, point, with.list...)
 	if err != nil {
 		return nil, err
@@ -92,4 +105,42 @@ func watchRestore(c *call) (any, error) {
 		return nil, err
 	}
 	return object{"events": found}, nil
+}
+
+func runUndo(c *call) (any, error) {
+	var args struct {
+		callArgs
+		Path        string `json:"path"`
+		OperationID string `json:"operationId"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	ctx, cancel := args.context(c.ctx)
+	defer cancel()
+	return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
+		changes := &v1.UndoSelector{OperationId: args.OperationID}
+		return c.client.RunUndo(ctx, args.Path, changes, report)
+	})
+}
+
+func waitForRestore(c *call) (any, error) {
+	var args struct {
+		callArgs
+		RestoreID string `json:"restoreId"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	ctx, cancel := args.context(c.ctx)
+	defer cancel()
+	return awaited(func(report safefile.RestoreWaitOption) (*v1.Restore, error) {
+		return c.client.WaitForRestore(ctx, args.RestoreID, report)
+	})
+}
+
+func awaited(run func(safefile.RestoreWaitOption) (*v1.Restore, error)) (any, error) {
+	var progress []*v1.RestoreProgress
+	job, err := run(safefile.OnRestoreProgress(func(each *v1.RestoreProgress) { progress = append(progress, each) }))
+	return object{"restore": canonical(job), "progress": canonicals(progress)}, err
 }
