@@ -8,11 +8,11 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use futures_util::{StreamExt, TryStreamExt};
-use safefile::v1::{watch_files_response, watch_restore_response};
+use futures_util::TryStreamExt;
+use safefile::v1::watch_files_response;
 use safefile::{
-    AsOf, ChangeOptions, Client, RemoveOptions, RestoreOptions, Source, Transaction, UploadOptions, WatchOptions,
-    WatchRestoreOptions,
+    ChangeOptions, Client, Point, RemoveOptions, RestoreEvent, RestoreOptions, Source, Transaction, UploadOptions,
+    WatchOptions,
 };
 use sha2::{Digest, Sha256};
 use tokio::io::AsyncReadExt;
@@ -150,18 +150,15 @@ async fn restore(client: &Client, dir: &str, operation_id: String) -> Result<(),
 
     // All files below the directory go back to their state right after the transaction.
     let options = RestoreOptions { tree: true, ..Default::default() };
-    let started = client.start_restore(&tree, AsOf::Operation(operation_id), options).await?;
-    let mut events = client.watch_restore(&started.restore_id, WatchRestoreOptions::default());
-    let mut last = None;
-    while let Some(event) = events.next().await {
-        if let Some(watch_restore_response::Event::Progress(progress)) = event?.event {
-            eprintln!("{} of {} files", progress.files_done, progress.files_total);
-            last = Some(progress);
+    let report = |event: RestoreEvent<'_>| {
+        if let RestoreEvent::Progress(now) = event {
+            eprintln!("{} of {} files", now.files_processed, now.files_total);
         }
-    }
-    let progress = last.unwrap_or_default();
-    let state = progress.state().as_str_name().trim_start_matches("RESTORE_STATE_");
-    println!("restore: {} of {} files, {state}", progress.files_restored, progress.files_total);
+    };
+    // This fails with JOB_INCOMPLETE unless every file is back.
+    let job = client.run_restore(&tree, Point::Operation(operation_id), options, report).await?;
+    let progress = job.progress.unwrap_or_default();
+    println!("restore: {} of {} files, SUCCEEDED", progress.files_restored, progress.files_total);
     // [end]
     Ok(())
 }

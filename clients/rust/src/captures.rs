@@ -107,7 +107,8 @@ impl Captures {
 
     /// The schedules of the volume, sorted by path.
     pub async fn schedules(&self, options: &CallOptions) -> Result<Vec<v1::CaptureSchedule>> {
-        let request = v1::ListCaptureSchedulesRequest { volume: self.client.caller.volume(options) };
+        let request =
+            v1::ListCaptureSchedulesRequest { volume: self.client.caller.volume(options), ..Default::default() };
         let stub = |channel, request| async move { captures(channel).list_capture_schedules(request).await };
         Ok(self.client.call(request, options, stub).await?.schedules)
     }

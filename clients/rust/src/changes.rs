@@ -31,7 +31,7 @@ impl Client {
 async fn next_change(
     mut events: BoxStream<v1::WatchFilesResponse>,
 ) -> Result<Option<(Changed, BoxStream<v1::WatchFilesResponse>)>> {
-    while let Some(v1::WatchFilesResponse { resume_token, event }) = events.try_next().await? {
+    while let Some(v1::WatchFilesResponse { resume_token, event, .. }) = events.try_next().await? {
         match event {
             Some(Event::Change(change)) => {
                 return Ok(Some((Changed { revision: present(change.revision)?, resume_token }, events)));

@@ -34,13 +34,23 @@ impl Client {
         point: crate::Point,
         options: RestoreOptions,
     ) -> Result<v1::StartRestoreResponse> {
+        let call = options.call.clone();
+        self.start_job(self.restore_request(path, point, options)?, &call).await
+    }
+
+    pub(crate) fn restore_request(
+        &self,
+        path: &str,
+        point: crate::Point,
+        options: RestoreOptions,
+    ) -> Result<v1::StartRestoreRequest> {
         check_guard("request_id", options.request_id.as_ref())?;
         let id = request_id(options.request_id.as_ref());
         let overwrite_policy = match options.overwrite {
             Overwrite::Always => v1::OverwritePolicy::Always,
             Overwrite::Never => v1::OverwritePolicy::Never,
         };
-        let request = v1::StartRestoreRequest {
+        Ok(v1::StartRestoreRequest {
             volume: self.caller.volume(&options.call),
             path: path.into(),
             tree: options.tree,
@@ -59,16 +69,23 @@ impl Client {
                 crate::Point::Snapshot(name) => Point::AsOfSnapshot(name),
             }),
             ..Default::default()
-        };
-        self.start_job(request, &options.call).await
+        })
     }
 
     /// Yields the events of a restore until it ends. After a broken connection it resumes, at any replica.
     pub fn watch_restore(&self, restore_id: &str, options: WatchRestoreOptions) -> BoxStream<v1::WatchRestoreResponse> {
+        self.restore_events(restore_id, options, false)
+    }
+
+    pub(crate) fn restore_events(
+        &self,
+        restore_id: &str,
+        options: WatchRestoreOptions,
+        notable_only: bool,
+    ) -> BoxStream<v1::WatchRestoreResponse> {
         let WatchRestoreOptions { cancel, cursor } = options;
         let restore_id = restore_id.to_string();
-        let request =
-            move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor, ..Default::default() };
+        let request = move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor, notable_only };
         let followed = Followed {
             request: Box::new(request),
             position_of: |it: &v1::WatchRestoreResponse| Some(&it.cursor),
@@ -209,9 +226,7 @@ impl Client {
         changes: v1::UndoSelector,
         options: &CallOptions,
     ) -> Result<v1::StartRestoreResponse> {
-        let point = Some(Point::Undo(changes));
-        let request = v1::StartRestoreRequest { path: path.into(), tree: true, point, ..Default::default() };
-        self.start_job(request, options).await
+        self.start_job(undo_request(path, changes), options).await
     }
 
     /// Starts a job that does exactly what the dry run with this id has listed.
@@ -263,4 +278,8 @@ pub(crate) fn fill_request_id(id: &mut String) -> String {
         *id = request_id(None);
     }
     id.clone()
+}
+
+pub(crate) fn undo_request(path: &str, changes: v1::UndoSelector) -> v1::StartRestoreRequest {
+    v1::StartRestoreRequest { path: path.into(), tree: true, point: Some(Point::Undo(changes)), ..Default::default() }
 }

@@ -8,6 +8,7 @@
 
 mod access;
 mod archives;
+mod awaited_restores;
 mod call;
 mod captures;
 mod carried;
@@ -71,6 +72,7 @@ mod update;
 mod upload;
 
 pub use access::{Access, Token};
+pub use awaited_restores::RestoreEvent;
 pub use captures::Captures;
 pub use change_tree::TreeOptions;
 pub use changes::Changed;

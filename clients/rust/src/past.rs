@@ -128,6 +128,7 @@ impl History {
                 recursive: options.recursive,
                 page_size: options.page_size.unwrap_or(PAGE_SIZE),
                 page_token,
+                ..Default::default()
             };
             let (client, call) = (client.clone(), options.call.clone());
             async move {

@@ -1,5 +1,5 @@
 use futures_util::TryStreamExt;
-use safefile::{AsOf, Client, ListOptions, Overwrite, Point, RestoreOptions, WatchRestoreOptions};
+use safefile::{AsOf, Client, ListOptions, Overwrite, Point, RestoreEvent, RestoreOptions, WatchRestoreOptions, v1};
 use serde_json::{Value, json};
 
 use crate::args::Args;
@@ -38,7 +38,7 @@ pub async fn rollback(client: &Client, mut args: Args) -> Done {
     Ok(json!({"result": result(&client.rollback(&path, revision, options).await?)?}))
 }
 
-pub async fn start_restore(client: &Client, mut args: Args) -> Done {
+fn restore_args(mut args: Args) -> Result<(String, Point, RestoreOptions), Failure> {
     let path = args.text_or_empty("path")?;
     let point = (args.time("asOfTime")?, args.text("asOfOperation")?, args.text("asOfSnapshot")?);
     let options = RestoreOptions {
@@ -59,11 +59,57 @@ pub async fn start_restore(client: &Client, mut args: Args) -> Done {
         labels: args.object("labels")?,
     };
     args.end()?;
-    let started = match point {
-        (Some(time), None, None) => client.start_restore(&path, AsOf::Time(time), options).await?,
-        (None, Some(id), None) => client.start_restore(&path, AsOf::Operation(id), options).await?,
-        (None, None, Some(name)) => client.start_restore_at(&path, Point::Snapshot(name), options).await?,
+    let point = match point {
+        (Some(time), None, None) => Point::Time(time),
+        (None, Some(id), None) => Point::Operation(id),
+        (None, None, Some(name)) => Point::Snapshot(name),
         _ => return Err(Failure::other("one point is needed")),
+    };
+    Ok((path, point, options))
+}
+
+pub async fn run_restore(client: &Client, args: Args) -> Done {
+    let (path, point, options) = restore_args(args)?;
+    let mut progress = Vec::new();
+    let restore = client.run_restore(&path, point, options, collecting(&mut progress)).await?;
+    awaited(&restore, &progress)
+}
+
+pub async fn run_undo(client: &Client, mut args: Args) -> Done {
+    let (path, options) = (args.text_or_empty("path")?, call_options(&mut args)?);
+    let changes = v1::UndoSelector { operation_id: args.text_or_empty("operationId")?, ..Default::default() };
+    args.end()?;
+    let mut progress = Vec::new();
+    let restore = client.run_undo(&path, changes, &options, collecting(&mut progress)).await?;
+    awaited(&restore, &progress)
+}
+
+pub async fn wait_for_restore(client: &Client, mut args: Args) -> Done {
+    let (restore_id, options) = (args.text_or_empty("restoreId")?, call_options(&mut args)?);
+    args.end()?;
+    let mut progress = Vec::new();
+    let restore = client.wait_for_restore(&restore_id, &options, collecting(&mut progress)).await?;
+    awaited(&restore, &progress)
+}
+
+fn collecting(all: &mut Vec<v1::RestoreProgress>) -> impl FnMut(RestoreEvent<'_>) {
+    |event| {
+        if let RestoreEvent::Progress(progress) = event {
+            all.push(progress.clone());
+        }
+    }
+}
+
+fn awaited(restore: &v1::Restore, progress: &[v1::RestoreProgress]) -> Done {
+    Ok(json!({"restore": message("safefile.v1.Restore", restore)?, "progress": messages("RestoreProgress", progress)?}))
+}
+
+pub async fn start_restore(client: &Client, args: Args) -> Done {
+    let (path, point, options) = restore_args(args)?;
+    let started = match point {
+        Point::Time(time) => client.start_restore(&path, AsOf::Time(time), options).await?,
+        Point::Operation(id) => client.start_restore(&path, AsOf::Operation(id), options).await?,
+        other => client.start_restore_at(&path, other, options).await?,
     };
     let restore = optional("Restore", started.restore.as_ref())?;
     Ok(json!({"restoreId": started.restore_id, "restore": restore}))

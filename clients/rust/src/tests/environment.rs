@@ -92,7 +92,7 @@ fn a_file_is_read_as_editors_save_it_or_refused_with_the_cause() {
 #[tokio::test]
 async fn a_token_command_runs_again_only_after_a_refusal() {
     let (home, is_first) = (Home::with(""), AtomicBool::new(true));
-    let found = v1::StatFileResponse { file: Some(Default::default()) }.encode_to_vec();
+    let found = v1::StatFileResponse { file: Some(Default::default()), ..Default::default() }.encode_to_vec();
     let answers =
         move |_: &str| if is_first.swap(false, Relaxed) { Err(Code::Unauthenticated) } else { Ok(found.clone()) };
     let script = Script::new(answers).await;
