@@ -174,14 +174,14 @@ test("other tasks and clients do not get the lock, and an error names the client
   assert.equal(await text("mine"), "later");
 });
 
-test("once its lock is broken, the work changes only what the lock does not cover", async () => {
+test("once its lock is broken, the work changes nothing, whatever the lock covers", async () => {
   const work = async ({ lockId }: { lockId: string }) => {
     await other.locks.break(lockId, "a test");
-    await client.write("broken-not", "written");
+    await assert.rejects(client.write("broken-not", "never"), { reason: "LOCK_LOST" });
     await client.write("broken/a", "never");
   };
   await assert.rejects(client.locks.withLock({ path: "broken", subtree: true }, work), { reason: "LOCK_LOST" });
-  assert.equal(await text("broken-not"), "written");
+  await assert.rejects(text("broken-not"), { code: "ENOENT" });
 });
 
 test("fromEnvironment follows the rules of the command", async () => {
