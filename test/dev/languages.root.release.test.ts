@@ -4,21 +4,14 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import test, { type TestContext } from "node:test";
 import { startCluster } from "@safefile/client/testing";
-import { ALL_REQUIRED, languages } from "../conformance/languages.js";
 import { codeOf, ROOT } from "../install/machine.js";
 import { Project } from "./project.js";
+import { GO, needs } from "./toolchains.js";
 
 const GO_MODULE = "github.com/safefile/safefile/clients/go";
-/** The flags of clients/go/dev.sh, so that both use one build cache. */
-const GO = { GOTOOLCHAIN: "local", GOFLAGS: "-trimpath '-gcflags=all=-dwarf=false -N -l' -buildvcs=false" };
 
 const inRoot = (file: string): string => path.join(ROOT, file);
 const example = (words: string): string => codeOf("clients/README.md", words);
-const known = languages();
-const needs = (...names: string[]) => ({
-  skip: !ALL_REQUIRED && known.find(({ name, missing }) => names.includes(name) && missing)?.missing,
-  timeout: 600_000,
-});
 
 async function withPython(project: Project): Promise<Project> {
   const python = inRoot(".tools/python/venv/bin/python");

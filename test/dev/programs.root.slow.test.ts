@@ -1,0 +1,89 @@
+/** Runs the Python programs of the README and of docs/programs.md, in their order, with the client's sources. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import test from "node:test";
+import { ALL_REQUIRED, languages } from "../conformance/languages.js";
+import { codeOf, ROOT } from "../install/machine.js";
+import { startPrograms } from "./programs.js";
+
+const python = languages().find(({ name }) => name === "python");
+const skip = python ? !ALL_REQUIRED && python.missing : "SAFEFILE_TEST_LANGUAGES does not name python";
+
+test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) => {
+  const { project, server, volume, address } = await startPrograms(t);
+  await project.run(`'${python!.build!.join("' '")}'`);
+  project.install("python", `${ROOT}/.tools/python/venv/bin/python`, "-u");
+  const env = { PYTHONPATH: `${ROOT}/clients/python`, SAFEFILE_ADDRESS: address };
+  const run = (words: string, more = {}) => project.run(`python ${words}`, { ...env, ...more });
+  const withClient = (code: string) =>
+    run(`-c 'import safefile\nwith safefile.Client.from_environment() as client:\n  ${code}'`);
+  const read = (file: string) => readFileSync(`${volume}/${file}`, "utf8");
+
+  await t.test("the README's program counts, and has the stages of the README's trace", async () => {
+    project.write("readme.py", codeOf("README.md", "import safefile"));
+    assert.deepEqual([await run("readme.py"), await run("readme.py"), read("visits.txt")], ["1\n", "2\n", "2"]);
+    const stagesOf = (trace: string) => trace.match(/^[├└]─ \w+/gm);
+    const [trace] = await server.waitFor(/WriteFile.*?COMMITTED/s);
+    assert.deepEqual(stagesOf(trace), stagesOf(codeOf("README.md", "WriteFile")));
+  });
+
+  await t.test("the counter counts, and passes its test", async () => {
+    assert.equal(await run("counter.py"), "1\n");
+    const only = { PYTEST_DISABLE_PLUGIN_AUTOLOAD: "1" };
+    assert.match(await run("-m pytest -p safefile.testing test_counter.py", only), /1 passed/);
+  });
+
+  await t.test("an order can be repeated, and not replaced", async () => {
+    const code = 'import orders; print([orders.create_order(client, "a", b"x", each) for each in "112"])';
+    assert.equal(await withClient(code), "['created', 'created', 'name taken']\n");
+  });
+
+  await t.test("the transaction changes both files", async () => {
+    await run("archive.py");
+    assert.deepEqual([read("counts/visits"), read("archive/visits")], ["0", "1\n"]);
+  });
+
+  await t.test("a leader that has lost its lock leads again with a higher token", async (t) => {
+    const leader = project.start("python leader.py", env);
+    t.after(() => leader.signal("SIGTERM"));
+    await leader.waitFor(/token \d+\n/);
+    await withClient('client.locks.break_(next(client.locks.list("leader")).lock.lock_id, "a test")');
+    const [, first, second] = await leader.waitFor(/token (\d+)\n.*token (\d+)\n/);
+    assert.ok(BigInt(second!) > BigInt(first!));
+  });
+
+  await t.test("the restore reports its progress", async () => {
+    assert.match(await run("restore.py"), /^1 of 1$/m);
+    assert.equal(read("counts/visits"), "0");
+  });
+
+  await t.test("the replica's spans join the program's trace", async () => {
+    const bodies: Buffer[] = [];
+    await using collector = createServer(async (request, response) => {
+      bodies.push(await buffer(request));
+      response.end();
+    });
+    await once(collector.listen(0, "127.0.0.1"), "listening");
+    const endpoint = `http://127.0.0.1:${(collector.address() as AddressInfo).port}`;
+    await run("traced.py", { OTEL_EXPORTER_OTLP_ENDPOINT: endpoint, no_proxy: "127.0.0.1" });
+    const [, traceId] = await server.waitFor(/AppendFile .* trace (\w{32})/);
+    for (const part of ["checkout", "AppendFile", Buffer.from(traceId!, "hex")])
+      assert.ok(Buffer.concat(bodies).includes(part));
+  });
+
+  await t.test("the watch reads the state again after a gap, and goes on", async () => {
+    const watch = project.start("python watch.py", env);
+    await watch.waitFor(/present: \['counts\/visits'\]/);
+    // The cluster starts its Redis again, without the index.
+    const redis = project.processes().find((pid) => readFileSync(`/proc/${pid}/comm`, "utf8").startsWith("redis"));
+    assert.ok(redis);
+    process.kill(Number(redis), "SIGKILL");
+    await watch.waitFor(/present:.*present:/s, 30_000);
+    await run("counter.py");
+    await watch.waitFor(/changed: counts\/visits/, 30_000);
+  });
+});

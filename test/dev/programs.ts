@@ -1,0 +1,17 @@
+/** The programs of the manual's chapter for programmers, saved and served as its reader does. */
+import { readFileSync } from "node:fs";
+import type { TestContext } from "node:test";
+import { codeOf, ROOT } from "../install/machine.js";
+import { Project } from "./project.js";
+
+const PAGE = "docs/programs.md";
+const PROGRAM = /^```\w+\n((?:#|\/\/) (\w+\.(?:py|go))\b.*?)^```/gms;
+
+/** A project that has each program under the name in its first line, and a running cluster. */
+export async function startPrograms(t: TestContext) {
+  const project = await Project.make(t);
+  for (const [, code, name] of readFileSync(`${ROOT}/${PAGE}`, "utf8").matchAll(PROGRAM)) project.write(name!, code!);
+  const server = project.start(codeOf(PAGE, "safefile-server dev"), { SAFEFILE_TRACE_CONSOLE: "1" });
+  const [, volume, address] = await server.waitFor(/Volume +(\S+).*export SAFEFILE_ADDRESS=(\S+)\n/s);
+  return { project, server, volume: volume!, address: address! };
+}
