@@ -14,7 +14,7 @@ const python = languages().find(({ name }) => name === "python");
 const skip = python ? !ALL_REQUIRED && python.missing : "SAFEFILE_TEST_LANGUAGES does not name python";
 
 test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) => {
-  const { project, server, volume, address } = await startPrograms(t);
+  const { project, server, volume, address } = await startPrograms(t, 1);
   await project.run(`'${python!.build!.join("' '")}'`);
   project.install("python", `${ROOT}/.tools/python/venv/bin/python`, "-u");
   const env = { PYTHONPATH: `${ROOT}/clients/python`, SAFEFILE_ADDRESS: address };
@@ -57,7 +57,7 @@ test("the manual's programs in Python", { skip, timeout: 600_000 }, async (t) =>
   });
 
   await t.test("the restore reports its progress", async () => {
-    assert.match(await run("restore.py"), /^1 of 1$/m);
+    assert.match(await run("restore.py"), /^2 of 2$/m); // the directory and its file
     assert.equal(read("counts/visits"), "0");
   });
 

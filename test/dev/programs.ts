@@ -8,10 +8,11 @@ const PAGE = "docs/programs.md";
 const PROGRAM = /^```\w+\n((?:#|\/\/) (\w+\.(?:py|go))\b.*?)^```/gms;
 
 /** A project that has each program under the name in its first line, and a running cluster. */
-export async function startPrograms(t: TestContext) {
+export async function startPrograms(t: TestContext, replicas = 3) {
   const project = await Project.make(t);
   for (const [, code, name] of readFileSync(`${ROOT}/${PAGE}`, "utf8").matchAll(PROGRAM)) project.write(name!, code!);
-  const server = project.start(codeOf(PAGE, "safefile-server dev"), { SAFEFILE_TRACE_CONSOLE: "1" });
+  const command = codeOf(PAGE, "safefile-server dev").replace("--replicas 3", `--replicas ${replicas}`);
+  const server = project.start(command, { SAFEFILE_TRACE_CONSOLE: "1" });
   const [, volume, address] = await server.waitFor(/Volume +(\S+).*export SAFEFILE_ADDRESS=(\S+)\n/s);
   return { project, server, volume: volume!, address: address! };
 }
