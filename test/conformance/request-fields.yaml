@@ -49,9 +49,6 @@ exceptions:
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, java, rust]
     fields: [GetWaitGraphRequest, WatchLocksRequest]
-  - why: It spares the command the items that it would not print. Programs set it through the generated stubs.
-    clients: [go, python, java, rust]
-    fields: [WatchRestoreRequest.notable_only]
   - why: Only the command compares trees by their digests. Programs set it through the generated stubs.
     clients: [go, python, java, rust]
     fields: [StatFileRequest.verify, ListFilesRequest.verify]

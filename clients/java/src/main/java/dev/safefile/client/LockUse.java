@@ -27,7 +27,11 @@ record LockUse(String volume, List<String> paths, String lockId, boolean isJob) 
     /** `steps` are the parts of the request that travel in other messages. */
     static LockUse of(Message request, List<? extends Message> steps) {
         List<String> paths = new ArrayList<>();
-        addPaths(request, paths);
+        // A restore to another path does not change its source.
+        if (request instanceof StartRestoreRequest restore
+                && !restore.getTargetPath().isEmpty()) {
+            paths.add(restore.getTargetPath());
+        } else addPaths(request, paths);
         steps.forEach(step -> addPaths(step, paths));
         boolean isJob = request instanceof StartTreeJobRequest
                 || request instanceof StartRestoreRequest

@@ -22,9 +22,12 @@ record Resumption(String path, Retry retry, Context context, Opener opener) {
         Context before = context.attach();
         try {
             retry.after(failure);
-            return header.hasFile()
-                    ? restOf(header.getFile(), range)
-                    : opener.open(header.getRevision().getRevision(), range);
+            if (header.hasFile()) return restOf(header.getFile(), range);
+            long revision = header.getRevision().getRevision();
+            // A revision that is read through a deployed path has no number, and 0 would open the live file.
+            if (revision != 0) return opener.open(revision, range);
+            String problem = "The connection broke, and the download of " + path + " cannot resume. Read it again.";
+            throw Failures.own(Status.Code.ABORTED, problem, Map.of("path", path), null);
         } finally {
             context.detach(before);
         }

@@ -6,6 +6,7 @@ import dev.safefile.v1.ListIncidentsRequest;
 import dev.safefile.v1.ListIncidentsResponse;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.RecoveryServiceGrpc;
+import dev.safefile.v1.Restore;
 import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.StartRestoreResponse;
 import dev.safefile.v1.UndoSelector;
@@ -167,7 +168,10 @@ public final class SafefileClient extends History implements AutoCloseable {
      */
     public StartRestoreResponse startRestore(String path, Consumer<RestoreOptions> fill) {
         RestoreOptions given = filled(new RestoreOptions(), fill);
-        StartRestoreRequest request = given.message(path, volume(given));
+        return start(given.message(path, volume(given)), given);
+    }
+
+    private StartRestoreResponse start(StartRestoreRequest request, RestoreOptions given) {
         return connection.unary(
                 RecoveryServiceGrpc.getStartRestoreMethod(), request, deadline(given, null), request.getRequestId());
     }
@@ -195,6 +199,43 @@ public final class SafefileClient extends History implements AutoCloseable {
         return startRestore("", fill.andThen(given -> given.request.setPlanId(planId)));
     }
 
+    /** `startRestore`, then `waitForRestore`. Throws JOB_INCOMPLETE unless all is restored. */
+    public Restore runRestore(String path, Consumer<RestoreOptions> fill) {
+        return runRestore(path, fill, progress -> {});
+    }
+
+    public Restore runRestore(String path, Consumer<RestoreOptions> fill, RestoreListener listener) {
+        RestoreOptions given = filled(new RestoreOptions(), fill);
+        StartRestoreRequest request = connection.locks.awaitedUnderHeld(given.message(path, volume(given)));
+        return waitForRestore(start(request, given).getRestoreId(), listener);
+    }
+
+    /** `undo`, then `waitForRestore`. Throws JOB_INCOMPLETE unless all changes are taken back. */
+    public Restore runUndo(String path, UndoSelector changes) {
+        return runUndo(path, changes, given -> {});
+    }
+
+    public Restore runUndo(String path, UndoSelector changes, Consumer<RestoreOptions> fill) {
+        return runUndo(path, changes, fill, progress -> {});
+    }
+
+    public Restore runUndo(String path, UndoSelector changes, Consumer<RestoreOptions> fill, RestoreListener listener) {
+        return runRestore(
+                path, fill.andThen(given -> given.request.setTree(true).setUndo(changes)), listener);
+    }
+
+    /**
+     * Waits for the end of a restore, undo or import, without a deadline. Throws JOB_INCOMPLETE unless it has done all.
+     * After any other error, also an interrupt, the job goes on; a SafefileException has `job_id` in its metadata.
+     */
+    public Restore waitForRestore(String restoreId) {
+        return waitForRestore(restoreId, progress -> {});
+    }
+
+    public Restore waitForRestore(String restoreId, RestoreListener listener) {
+        return new RestoreWait(this, restoreId, listener).run();
+    }
+
     /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
     public Watch<WatchRestoreResponse> watchRestore(String restoreId) {
         return watchRestore(restoreId, "");
@@ -202,11 +243,16 @@ public final class SafefileClient extends History implements AutoCloseable {
 
     /** The same, from the event after `cursor` on. */
     public Watch<WatchRestoreResponse> watchRestore(String restoreId, String cursor) {
+        return watchRestore(restoreId, cursor, false);
+    }
+
+    Watch<WatchRestoreResponse> watchRestore(String restoreId, String cursor, boolean notableOnly) {
         return connection.watch(
                 RecoveryServiceGrpc.getWatchRestoreMethod(),
                 position -> WatchRestoreRequest.newBuilder()
                         .setRestoreId(restoreId)
                         .setCursor(position)
+                        .setNotableOnly(notableOnly)
                         .build(),
                 WatchRestoreResponse::getCursor,
                 cursor,

@@ -5,10 +5,15 @@ import dev.safefile.client.AbstractCallOptions;
 import dev.safefile.client.Content;
 import dev.safefile.client.Download;
 import dev.safefile.client.ReadOptions;
+import dev.safefile.client.RestoreListener;
+import dev.safefile.client.RestoreOptions;
 import dev.safefile.client.Watch;
 import dev.safefile.v1.LeftOutEntry;
 import dev.safefile.v1.OverwritePolicy;
+import dev.safefile.v1.Restore;
+import dev.safefile.v1.RestoreProgress;
 import dev.safefile.v1.StartRestoreResponse;
+import dev.safefile.v1.UndoSelector;
 import dev.safefile.v1.WatchRestoreResponse;
 import java.io.IOException;
 import java.time.Duration;
@@ -17,6 +22,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 
 /** The verbs for reads, watches and restores. */
 final class ReadVerbs {
@@ -34,23 +40,26 @@ final class ReadVerbs {
         verbs.add("download", this::download, "path", "offset", "limit", "bytesMax", "pauseMs", "stopAfterBytes");
         verbs.add("revisions", this::revisions, "path", "recursive", "pageSize");
         verbs.add("readRevision", this::readRevision, "path", "revision", "offset", "limit");
-        verbs.add(
-                "startRestore",
-                this::startRestore,
-                "path",
-                "tree",
-                "asOfTime",
-                "asOfOperation",
-                "asOfSnapshot",
-                "overwrite",
-                "include",
-                "exclude",
-                "deleteExtra",
-                "targetPath",
-                "dryRun",
-                "requestId",
-                "priority",
-                "labels");
+        String[] restoreArgs = {
+            "path",
+            "tree",
+            "asOfTime",
+            "asOfOperation",
+            "asOfSnapshot",
+            "overwrite",
+            "include",
+            "exclude",
+            "deleteExtra",
+            "targetPath",
+            "dryRun",
+            "requestId",
+            "priority",
+            "labels"
+        };
+        verbs.add("startRestore", this::startRestore, restoreArgs);
+        verbs.add("runRestore", this::runRestore, restoreArgs);
+        verbs.add("runUndo", this::runUndo, "path", "operationId");
+        verbs.add("waitForRestore", this::waitForRestore, "restoreId");
         verbs.add("watchRestore", this::watchRestore, "restoreId", "cursor");
         verbs.add("watch", this::watch, "path", "recursive", "resumeToken", "handle");
         verbs.add("watchNext", this::watchNext, "handle", "changes");
@@ -131,24 +140,50 @@ final class ReadVerbs {
         return value;
     }
 
+    private void fillRestore(Args args, RestoreOptions options) {
+        fill(args, options);
+        options.tree(args.flag("tree")).deleteExtra(args.flag("deleteExtra")).dryRun(args.flag("dryRun"));
+        args.ifText("asOfTime", time -> options.asOf(Instant.parse(time)));
+        args.ifText("asOfOperation", options::asOfOperation);
+        args.ifText("asOfSnapshot", options::asOfSnapshot);
+        args.ifText(
+                "overwrite",
+                policy -> options.overwrite(OverwritePolicy.valueOf("OVERWRITE_POLICY_" + policy.toUpperCase())));
+        options.include(args.texts("include")).exclude(args.texts("exclude"));
+        args.ifText("targetPath", options::targetPath);
+        args.ifText("requestId", options::requestId);
+        args.ifNumber("priority", priority -> options.priority((int) priority));
+        options.labels(args.map("labels"));
+    }
+
+    private JsonObject runRestore(Args args) {
+        return awaited(listener ->
+                verbs.client(args).runRestore(args.text("path"), options -> fillRestore(args, options), listener));
+    }
+
+    private JsonObject runUndo(Args args) {
+        var changes = UndoSelector.newBuilder()
+                .setOperationId(args.text("operationId"))
+                .build();
+        return awaited(listener ->
+                verbs.client(args).runUndo(args.text("path"), changes, options -> fill(args, options), listener));
+    }
+
+    private JsonObject waitForRestore(Args args) {
+        return awaited(listener -> verbs.client(args).waitForRestore(args.text("restoreId"), listener));
+    }
+
+    private static JsonObject awaited(Function<RestoreListener, Restore> run) {
+        List<RestoreProgress> progress = new ArrayList<>();
+        Restore restore = run.apply(progress::add);
+        JsonObject value = Values.with("progress", progress);
+        value.add("restore", Values.message(restore));
+        return value;
+    }
+
     private JsonObject startRestore(Args args) {
-        StartRestoreResponse started = verbs.client(args).startRestore(args.text("path"), options -> {
-            fill(args, options);
-            options.tree(args.flag("tree"))
-                    .deleteExtra(args.flag("deleteExtra"))
-                    .dryRun(args.flag("dryRun"));
-            args.ifText("asOfTime", time -> options.asOf(Instant.parse(time)));
-            args.ifText("asOfOperation", options::asOfOperation);
-            args.ifText("asOfSnapshot", options::asOfSnapshot);
-            args.ifText(
-                    "overwrite",
-                    policy -> options.overwrite(OverwritePolicy.valueOf("OVERWRITE_POLICY_" + policy.toUpperCase())));
-            options.include(args.texts("include")).exclude(args.texts("exclude"));
-            args.ifText("targetPath", options::targetPath);
-            args.ifText("requestId", options::requestId);
-            args.ifNumber("priority", priority -> options.priority((int) priority));
-            options.labels(args.map("labels"));
-        });
+        StartRestoreResponse started =
+                verbs.client(args).startRestore(args.text("path"), options -> fillRestore(args, options));
         JsonObject value = Values.with("restore", started.getRestore());
         value.addProperty("restoreId", started.getRestoreId());
         return value;

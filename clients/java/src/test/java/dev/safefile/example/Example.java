@@ -12,7 +12,6 @@ import dev.safefile.v1.FileInfo;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.RestoreProgress;
 import dev.safefile.v1.WatchFilesResponse;
-import dev.safefile.v1.WatchRestoreResponse;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
@@ -112,23 +111,13 @@ public final class Example {
             // [restore]
             String tree = directory + "/tree";
             client.remove(tree, options -> options.recursive(true));
-            // Back to the state right after the transaction.
-            String restoreId = client.startRestore(tree, options -> options.tree(true)
-                            .asOfOperation(done.getResult().getOperationId()))
-                    .getRestoreId();
-            RestoreProgress last = RestoreProgress.getDefaultInstance();
-            try (Watch<WatchRestoreResponse> watch = client.watchRestore(restoreId)) {
-                for (WatchRestoreResponse event : watch) {
-                    if (!event.hasProgress()) continue;
-                    last = event.getProgress();
-                    System.err.printf("restore: %d of %d files%n", last.getFilesDone(), last.getFilesTotal());
-                }
-            }
-            System.out.printf(
-                    "restore: %d of %d files, %s%n",
-                    last.getFilesRestored(),
-                    last.getFilesTotal(),
-                    last.getState().name().replace("RESTORE_STATE_", ""));
+            // Back to the state right after the transaction. This throws JOB_INCOMPLETE unless every file is back.
+            var job = client.runRestore(
+                    tree,
+                    options -> options.tree(true).asOfOperation(done.getResult().getOperationId()),
+                    now -> System.err.printf("%d of %d files%n", now.getFilesProcessed(), now.getFilesTotal()));
+            RestoreProgress last = job.getProgress();
+            System.out.printf("restore: %d of %d files, SUCCEEDED%n", last.getFilesRestored(), last.getFilesTotal());
             // [end]
         }
     }
