@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"bytes"
 	"io"
 	"io/fs"
 	"sync"
@@ -134,6 +135,11 @@ func (f *fsFile) open(offset, limit int64) (*Download, error) {
 		return c.resumable(ctx, &s, found, err)
 	}
 	found, err := c.History.Download(ctx, file.GetPath(), *f.fsys.point, f.fsys.volume(), Offset(offset), Limit(limit))
+	// A revision that is read through a deployed path has no number.
+	if err == nil && len(file.GetSha256()) > 0 && found.Revision().GetRevision() == 0 &&
+		bytes.Equal(found.Revision().GetSha256(), file.GetSha256()) {
+		return found, nil
+	}
 	// A time may lie ahead, and the name of a snapshot may be given anew.
 	if err == nil && (found.Revision().GetRevision() != file.GetRevision() ||
 		file.GetRevision() == 0 && found.File().GetEtag() != file.GetEtag()) {

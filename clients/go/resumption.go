@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -84,7 +85,13 @@ func (c *Client) openSame(
 	if revision == 0 {
 		return nil, overtaken(path)
 	}
-	return c.openRevision(ctx, path, revision, s)
+	stored, err := c.openRevision(ctx, path, revision, s)
+	// Through a deployed path, Stat gives the number in the release. At this path it may name another content.
+	if err == nil && len(file.GetSha256()) > 0 && !bytes.Equal(stored.Revision().GetSha256(), file.GetSha256()) {
+		stored.cancel()
+		return nil, overtaken(path)
+	}
+	return stored, err
 }
 
 // overtaken is the error of a read whose content is gone, because it was no revision.

@@ -65,7 +65,7 @@ class Download(Iterator[bytes]):
         return cls(connection, start, path_of(path), cancel)
 
     def resuming_by(self, reopen: Callable[[int, int, int], Download] | None) -> Self:
-        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""
+        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file or the point."""
         self._reopen = reopen
         return self
 
@@ -191,10 +191,10 @@ class Download(Iterator[bytes]):
         reopen = self._reopen
         if reopen is None:
             raise ValueError(f"this download of {self._path} has no parts")
-        if self._content.header.HasField("file"):
+        if self._content.header.HasField("file") or not self.revision.revision:
             try:
                 live = reopen(0, offset, limit)
-                if live.file.etag == self.file.etag:
+                if (live.file.etag, live.revision.etag) == (self.file.etag, self.revision.etag):
                     return live
                 live.close()
             except SafefileError as failure:

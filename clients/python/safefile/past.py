@@ -83,7 +83,13 @@ class Past(Service):
                 self._connection, lambda: self._stub.ReadPast(request, metadata=metadata()), path, cancel
             )
 
-        return self._resumable(self._connection.repeated(attempt, cancel), path, options)
+        found = self._connection.repeated(attempt, cancel)
+        if found.revision.path and not found.revision.revision:
+            # A revision that is read through a deployed path has no number, so only the point finds it again.
+            return found.resuming_by(
+                lambda _, start, size: self.download(path, at, offset=start, limit=size, **options)
+            )
+        return self._resumable(found, path, options)
 
     def deleted(
         self, path: StrPath = "", *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]

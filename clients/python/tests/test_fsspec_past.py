@@ -89,3 +89,13 @@ def test_what_history_does_not_know_is_not_missing(replica: Replica, real: Clien
 def test_an_unclear_point_is_refused(point: dict[str, str]) -> None:
     with pytest.raises(ValueError, match=r"snapshot|as_of|zone"):
         fsspec.filesystem("safefile", address="127.0.0.1:1", **point)
+
+
+def test_a_large_file_is_read_as_it_was_through_a_deployed_path(replica: Replica, real: Client, folder: str) -> None:
+    content = os.urandom(3_000_000)
+    real.write(f"{folder}/site.releases/1/a", content)
+    real.link(f"{folder}/site", "site.releases/1")
+    fs = fsspec.filesystem("safefile", address=replica.address, as_of=now())
+    real.write(f"{folder}/site.releases/1/a", b"later")
+    with fs.open(f"{folder}/site/a") as file, pickle.loads(pickle.dumps(file)) as copy:  # noqa: S301
+        assert file.read() == copy.read() == content

@@ -71,7 +71,7 @@ class Download(AsyncIterator[bytes]):
         return await cls(connection, start, path_of(path), cancel).open()
 
     def resuming_by(self, reopen: Callable[[int, int, int], Awaitable[Download]] | None) -> Self:
-        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""
+        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file or the point."""
         self._reopen = reopen
         return self
 
@@ -194,10 +194,10 @@ class Download(AsyncIterator[bytes]):
     async def _open_rest(self, reopen: Callable[[int, int, int], Awaitable[Download]]) -> Download:
         """Opens what is missing. The live file comes first, because the server reads a revision from its first byte."""
         offset, limit = self._content.resume()
-        if self._content.header.HasField("file"):
+        if self._content.header.HasField("file") or not self.revision.revision:
             try:
                 live = await reopen(0, offset, limit)
-                if live.file.etag == self.file.etag:
+                if (live.file.etag, live.revision.etag) == (self.file.etag, self.revision.etag):
                     return live
                 await live.close()
             except SafefileError as failure:

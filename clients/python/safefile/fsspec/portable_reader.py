@@ -24,7 +24,9 @@ class PortableReader(Reader):
 
     def __reduce__(self) -> tuple[Any, ...]:
         revision = self.file.revision or self.revision.revision
-        return _reopen, (self._fs, self.name, self.file.etag, revision, self._options, self.tell())
+        # A revision that is read through a deployed path has no number.
+        etag = self.file.etag or ("" if revision else self.revision.etag)
+        return _reopen, (self._fs, self.name, etag, revision, self._options, self.tell())
 
     def __reduce_ex__(self, _: object, /) -> tuple[Any, ...]:
         return self.__reduce__()
@@ -44,7 +46,7 @@ def _live(fs: Any, path: str, etag: str, options: CallOptions) -> PortableReader
     """The live file comes first, because the server reads a revision from its first byte."""
     with contextlib.suppress(FileNotFoundError):
         reader = PortableReader(fs, path, 0, options)
-        if reader.file.etag == etag:
+        if etag in (reader.file.etag, reader.revision.etag):
             return reader
         reader.close()
     return None
