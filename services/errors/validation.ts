@@ -15,7 +15,7 @@ export class PathInvalidError extends ValidationError {
       "INVALID_ARGUMENT",
       `The path in ${field} ${problem}. Nothing was changed; correct the path.${isShown ? ` A file with exactly these bytes is called ${spelling}` : ""}`,
       {
-        metadata: { field, problem },
+        metadata: { field, problem, ...(isShown && { spelling }) },
         fields: [{ field, description: problem }],
       },
     );

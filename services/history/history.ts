@@ -222,6 +222,11 @@ export class History {
     return incomplete ? { ...done, incomplete } : done;
   }
 
+  /** The packed heads at and below `tree`. */
+  headsIn(tree: string) {
+    return this.dependencies.archive.headsIn(tree);
+  }
+
   /** Removes revisions from every file of the store, or only says what that would do. */
   async purge({
     dryRun,

@@ -1,6 +1,7 @@
 /** A deployed path is the tree that it shows: for rights, for content rules, and for the commands that read it. */
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, readlinkSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { deploy as deployTree, RecoveryService, releases, switchRelease, sync } from "@safefile/client";
@@ -178,7 +179,7 @@ test("commands read the release of a deployed path, now and in the past, or say 
   assert.match(await ends(0, "releases www"), /^1 .* current/m);
 });
 
-test("a program reads by the deployed path, needs rights for the release, and is warned of the rest", async () => {
+test("a program reads by the deployed path, needs rights for the release, and gets no schedule", async () => {
   await ends(0, `deploy ${local({ "in/a": "1", "in/b": "2" })} closed`);
   await ops.snapshots.create("closed", "closed");
   const asOf = { snapshot: "closed" };
@@ -202,10 +203,60 @@ test("a program reads by the deployed path, needs rights for the release, and is
     await assert.rejects(attempt(), denied, String(attempt));
   assert.match(await ends(0, "--json audit"), /"paths":\["closed","closed\.releases\/1"\]/);
   await assert.rejects(ops.captures.schedule("closed", 60_000), /closed\.releases/);
-  assert.match((await ops.applyRetention({ path: "closed", dryRun: true })).warnings.join(), /closed\.releases/);
   const purge = { path: "closed", recursive: true, keepLive: true, dryRun: true };
   assert.equal((await ops.call(RecoveryService.method.purgeRevisions, purge)).complete, false);
-  for await (const { warnings } of ops.watch("closed")) return assert.match(warnings.join(), /closed\.releases/);
+});
+
+test("an export below a deployed path has the named paths", async () => {
+  // Only the path in the release is too long for a plain header.
+  const name = `in/${"n".repeat(88)}`;
+  await deployTree(ops, local({ [name]: "1" }), "packed");
+  const download = await ops.exportTree("packed/in");
+  const input = Buffer.concat(await all(download));
+  assert.equal(input.length, download.sizeBytes);
+  assert.equal(execFileSync("tar", ["-tf", "-"], { input }).toString(), `packed/in/\npacked/${name}\n`);
+});
+
+test("a watch follows the served release, also when resumed, and hides a forbidden one", async () => {
+  const signal = AbortSignal.timeout(20_000);
+  async function next(events: ReturnType<typeof ops.watch>): Promise<string | undefined> {
+    const { event } = (await events.next()).value;
+    if (event.case === "heartbeat") return await next(events);
+    return event.case === "change" ? event.value.revision.path : event.case;
+  }
+  const below = ops.watch("seen/in", { signal });
+  const { resumeToken } = (await below.next()).value;
+  for (const a of ["1", "2"]) {
+    await deployTree(ops, local({ "in/a": a }), "seen");
+    assert.equal(await next(below), "gap");
+  }
+  for (const path of ["1/in/old", "2/beside", "2/in/new"]) await ops.write(`seen.releases/${path}`, data);
+  assert.equal(await next(below), "seen/in/new");
+  await ops.remove("seen");
+  assert.equal(await next(below), "gap");
+  const resumed = ops.watch("seen", { signal, resumeToken });
+  for (const each of ["gap", "seen", "gap", "seen", "seen/beside", "gap"]) assert.equal(await next(resumed), each);
+  const hidden = amy.watch("closed/in", { signal });
+  await hidden.next();
+  await ops.write("closed.releases/1/in/a", data);
+  await ops.remove("closed");
+  assert.equal(await next(hidden), "gap");
+  for (const each of [below, resumed, hidden]) await each.return(undefined);
+});
+
+test("policies and prunes reach the releases, and a purge names its paths in them", async () => {
+  await ends(0, "retention aged --keep-last 2");
+  for (const name of ["key", "a", "key"]) await deployTree(ops, local({ [name]: name }), "aged", { keep: 2 });
+  assert.match(await ends(2, "purge aged/key --yes"), /purge aged\.releases\/1\/key, aged\.releases\/3\/key\./);
+  for (const text of ["2", "3"]) await ops.write("aged.releases/3/key", text);
+  assert.match(await ends(0, "prune aged/key"), /removed 0 of/);
+  assert.match(await ends(2, "retention aged/key --keep-all"), /give the policy to aged,/);
+  assert.match(await ends(0, "retention aged --keep-last 2"), /aged\.releases {2}--keep-last 2/);
+  for (const line of ["prune aged --dry-run", "prune aged/key"])
+    assert.match(await ends(0, line), /r1 of aged\.releases\/3\/key/);
+  assert.doesNotMatch(await ends(0, "retention aged --remove"), /aged\.releases/);
+  await ends(0, "retention aged.releases --keep-all");
+  assert.match(await ends(0, "retention aged --keep-last 2"), /--keep-all.*keep the policy of aged\.releases/s);
 });
 
 test("the job switches only to a whole release, answers a repeat, and one undo takes all back", async () => {

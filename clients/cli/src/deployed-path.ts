@@ -11,38 +11,49 @@ import { CliError } from "./failure.js";
 const OF_RELEASE = ["du", "status", "capture", "export", "snapshot create", "get -r"];
 /** These do the same when they have a point. */
 const READS = ["cat", "get", "ls", "stat"];
-const OF_LINK = ["retention", "prune", "watch", "cp -r"];
+/** These keep the typed path. A replica before version 0.5 applies them to the link alone. */
+const OF_LINK = ["retention", "prune", "purge", "watch", "cp -r"];
 
 interface Flags extends PointFlags {
   readonly every?: number;
   readonly recursive?: boolean;
 }
 
-class OldReplicaError extends CliError {}
+class OldReplicaError extends CliError {
+  constructor(
+    readonly link: string,
+    release: number,
+  ) {
+    const advice = `Nothing was done; upgrade it, or name ${link}.releases/${release}.`;
+    super(`${link} is deployed, and this replica is too old to resolve it. ${advice}`);
+  }
+}
 
 export const hasMetLink = (error: unknown): boolean =>
   isReason(error, "PATH_INVALID") && error.metadata.what === "symlink";
 
 /** Undefined without a link, and after a refusal, which the command's own call meets and reports. */
 export async function resolutionOf(
-  { client, volume, signal }: CommandContext,
+  context: CommandContext,
   path: string,
   flags: PointFlags = {},
 ): Promise<PathResolution | undefined> {
+  const { client, volume, signal } = context;
   if (path === "") return undefined;
   const asOf = asOfFrom(flags);
   const request = { volume, path, resolve: { point: asOf && pointMessage(asOf) } };
-  const answer = await client.call(FileOpsService.method.statFile, request, { signal }).catch((error: unknown) => {
-    if (error instanceof SafefileError && (error.reason !== undefined || error.status === "UNIMPLEMENTED"))
-      return undefined;
-    throw error;
-  });
+  const answer = await client
+    .call(FileOpsService.method.statFile, request, { signal })
+    .catch(async (error: unknown) => {
+      // An older replica refuses a path below a link. The call for the link itself then throws.
+      if (hasMetLink(error)) await resolutionOf(context, path.slice(0, Math.max(0, path.lastIndexOf("/"))));
+      if (error instanceof SafefileError && (error.reason !== undefined || error.status === "UNIMPLEMENTED"))
+        return undefined;
+      throw error;
+    });
   // Only a replica before version 0.5 answers with the file. It would act on the link alone.
   const release = releaseOf(path, answer?.file?.linkTarget);
-  if (release) {
-    const advice = `Nothing was done; upgrade it, or name ${path}.releases/${release}.`;
-    throw new OldReplicaError(`${path} is deployed, and this replica is too old to resolve it. ${advice}`);
-  }
+  if (release) throw new OldReplicaError(path, release);
   return answer?.resolution?.linkPath ? answer.resolution : undefined;
 }
 
@@ -67,12 +78,14 @@ export async function withRelease(context: CommandContext, args: readonly unknow
   const path = volumePath(typed);
   const found = await resolutionOf(context, path, flags).catch((error: unknown) => {
     if (!(error instanceof OldReplicaError && takesLink)) throw error;
-    output.doubt(path, `this reaches only the link; the deployed files lie in ${path}.releases`);
+    output.doubt(error.link, `this reaches only the link; the deployed files lie in ${error.link}.releases`);
   });
   if (!found) return args;
   const { linkPath, currentRelease, releasePath, linkWarning } = found;
   if (OF_LINK.includes(name) || !releasePath) {
-    const isMissed = OF_LINK.includes(name) ? currentRelease > 0n : OF_RELEASE.includes(name) && linkPath === path;
+    const isChange = Object.keys(flags).some((flag) => flag.startsWith("keep") || flag === "remove");
+    const isOfLink = name === "cp -r" || (name === "retention" && !isChange);
+    const isMissed = isOfLink ? currentRelease > 0n : OF_RELEASE.includes(name) && linkPath === path;
     if (isMissed) output.doubt(linkPath, linkWarning);
     return args;
   }

@@ -35,14 +35,13 @@ function wordFor(field: string, { options, registeredArguments }: Command): stri
 }
 
 /** The message of a refused field in the words of the command line. Undefined for any other error. */
-export function inCommandWords({ reason, message, metadata }: SafefileError, command: Command): string | undefined {
-  const { field = "", problem } = metadata;
+export function inCommandWords({ reason, metadata }: SafefileError, command: Command): string | undefined {
+  const { field, problem, spelling } = metadata;
+  if (!field || !problem) return undefined;
   const word = wordFor(field, command);
-  if (reason === "PATH_INVALID" && message.startsWith(`The path in ${field} `))
-    return message.replace(
-      `The path in ${field}`,
-      word?.startsWith("--") ? `The path of ${word}` : (word ?? "The path"),
-    );
-  if (reason !== "ARGUMENT_INVALID" || !word || !message.startsWith(`${field} ${problem}. `)) return undefined;
-  return `${word} ${problem}. Nothing was changed.`;
+  if (reason === "ARGUMENT_INVALID") return word && `${word} ${problem}. Nothing was changed.`;
+  if (reason !== "PATH_INVALID") return undefined;
+  const subject = word?.startsWith("--") ? `The path of ${word}` : (word ?? "The path");
+  const hint = spelling ? ` A file with exactly these bytes is called ${spelling}` : "";
+  return `${subject} ${problem}. Nothing was changed; correct the path.${hint}`;
 }

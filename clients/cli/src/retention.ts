@@ -1,4 +1,4 @@
-import type { PolicyFields, RetentionPolicy, RevisionRange } from "@safefile/client";
+import { type PolicyFields, RecoveryService, type RetentionPolicy, type RevisionRange } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
 import { durationText } from "#services/model/when.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
@@ -23,7 +23,7 @@ export async function retention(
   typed: string | undefined,
   options: RuleFlags & { readonly remove?: boolean },
 ): Promise<void> {
-  const { client, output, signal } = context;
+  const { client, volume, output, signal } = context;
   const path = options.remove ? volumePath(typed ?? "") : await literalPath(context, typed ?? "");
   const wanted = policiesOf(path, options);
   const isChange = wanted.length > 0 || options.remove;
@@ -35,9 +35,14 @@ export async function retention(
     throw new CliError(`${path || "."} has no policy of its own, so none was removed; ${advice}`, EXIT.notFound);
   }
   const removePaths = options.remove ? [path] : [];
-  const all = await (isChange ? client.setRetention(wanted, { removePaths, signal }) : client.getRetention({ signal }));
+  const request = { volume, policies: wanted, removePaths };
+  const changed = isChange ? await client.call(RecoveryService.method.setRetention, request, { signal }) : undefined;
+  const all = changed?.policies ?? (await client.getRetention({ signal }));
+  for (const warning of changed?.warnings ?? []) output.doubt(path, warning);
   const ruling = all.findLast((policy) => isWithin(path, policy.path));
-  for (const policy of all.filter((each) => each === ruling || isWithin(each.path, path)))
+  for (const policy of all.filter(
+    (each) => each === ruling || [path, `${path}.releases`].some((tree) => isWithin(each.path, tree)),
+  ))
     await output.item(
       policyDocument(policy),
       `${shellWord(policy.path || ".")}  ${flagsOf(policy).join(" ")}${originOf(policy)}`,
@@ -64,6 +69,7 @@ export async function prune(
   const answer = await client.applyRetention({ path, dryRun, policies, trustClock, deadlineMs: timeoutMs, signal });
   if (path !== "" && answer.revisionsSeen === 0n && !(await isKnown(context, path)))
     throw new CliError(`Nothing is at ${path}, and it has no revisions. Nothing was removed.`, EXIT.notFound);
+  for (const warning of answer.warnings) output.doubt(path, warning);
   const done = dryRun ? "would remove" : "removed";
   await showRemoved(context, done, answer.removed);
   const [revisionsSeen, revisionsRemoved] = [Number(answer.revisionsSeen), Number(answer.revisionsRemoved)];

@@ -7,6 +7,7 @@ import type { ReadOptions } from "./client-options.js";
 import type { Download } from "./download.js";
 import { follow } from "./follow.js";
 import type { FileInfo } from "./gen/safefile/v1/common_pb.js";
+import { FileType } from "./gen/safefile/v1/common_pb.js";
 import * as v1 from "./gen/safefile/v1/history_service_pb.js";
 import type { Call } from "./locks.js";
 import { pages } from "./pages.js";
@@ -87,7 +88,8 @@ export class History {
     const deadlineMs = options.deadlineMs ?? SUMMARY_DEADLINE_MS;
     const { summary, entries } = await this.#parts.call(methods().listDeleted, request, { ...options, deadlineMs });
     if (summary) return summary;
-    if (entries[0]?.path === path) return create(v1.DeletionSummarySchema, { file: entries[0] });
+    if (entries[0]?.path === path && entries[0].type !== FileType.DIRECTORY)
+      return create(v1.DeletionSummarySchema, { file: entries[0] });
     const cause = `This replica is too old to find the point before the deletion of ${path}.`;
     throw new SafefileError(Code.UNIMPLEMENTED, `${cause} Nothing was changed; upgrade it, or restore to a time.`);
   }

@@ -4,21 +4,24 @@ import { WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { fromResumeToken, toResumeToken } from "../../read/watch/token.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { asDeployed, withReleases } from "../deployed/watch.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
 
-export const watchFiles = ({ volumeName, watches }: ApiDependencies): Handler<"watchFiles"> =>
+export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
   async function* (request, { signal, rights }) {
+    const { volumeName, watches } = on;
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     const from = request.resumeToken === "" ? undefined : fromResumeToken(request.resumeToken);
     if (request.resumeToken !== "" && !from) refuse("resume_token", "must come from an earlier event");
     const scope = { path, recursive: request.recursive, isShown: (changed: string) => rights.mayRead(changed) };
     // The rights may have changed while a change waited to be sent.
-    for await (const event of watches.watch(scope, from, signal))
-      if (event.kind !== "change" || rights.mayRead(event.revision.path)) yield messageOf(volumeName, event, rights);
+    for await (const event of asDeployed(on, scope, watches.watch(withReleases(scope), from, signal)))
+      if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
+        yield messageOf(volumeName, event, rights);
   };
 
 function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
@@ -26,5 +29,6 @@ function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
   if (event.kind !== "change")
     return create(WatchFilesResponseSchema, { resumeToken, event: { case: event.kind, value: {} } });
   const value = { revision: toRevision(volumeName, event.revision, rights), eventTime: timestampFromMs(Date.now()) };
+  if (event.shownPath) value.revision.path = event.shownPath;
   return create(WatchFilesResponseSchema, { resumeToken, event: { case: "change", value } });
 }

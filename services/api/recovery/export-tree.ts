@@ -1,15 +1,19 @@
 import { drawFor } from "../../access/call-memory.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { redirected, resolve } from "../deployed/resolution.js";
 import { canonicalDirectory, checkGlobs, checkVolume } from "../grpc/fields.js";
 import { pointOf, readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 
 export function exportTree(dependencies: ApiDependencies): Handler<"exportTree"> {
   const { mutations, exports, reading, history, incarnation } = dependencies;
-  return async function* (request, { signal, rights, caller }) {
+  return async function* (request, context) {
+    const { signal, rights, caller } = context;
     checkVolume(request.volume, mutations.volumeName);
-    const path = canonicalDirectory(request.path);
+    const named = canonicalDirectory(request.path);
+    const found = await resolve(dependencies, named, pointOf(request)[0], context);
+    const path = found?.path ? canonicalDirectory(redirected(request, { path: found.path }, context).path) : named;
     const include = await checkGlobs(request.include, "include");
     const exclude = await checkGlobs(request.exclude, "exclude");
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
@@ -22,8 +26,8 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         });
       const { allowIncomplete } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
-      const wanted = { path, point, include, exclude, allowIncomplete, onSize: drawn.resize };
-      yield* reading.archive(path, await exports.open(wanted, signal), { signal });
+      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, onSize: drawn.resize };
+      yield* reading.archive(named, await exports.open(wanted, signal), { signal });
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

@@ -1,22 +1,37 @@
 import { randomUUID } from "node:crypto";
 import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { PathNotFoundError } from "../../errors/index.js";
+import type { Retained } from "../../history/prune.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
+import { releasePathsOf, withReleasePolicies } from "../deployed/history.js";
 import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { Services } from "../grpc/services.js";
 import { changedPolicies, fromPolicies, refuseGlob, toPolicies, toRanges } from "./retention-policies.js";
 
+const sumOf = (first: Retained, next: Retained): Retained => ({
+  ...first,
+  revisionsSeen: first.revisionsSeen + next.revisionsSeen,
+  revisionsRemoved: first.revisionsRemoved + next.revisionsRemoved,
+  bytesRemoved: first.bytesRemoved + next.bytesRemoved,
+  bytesFreed: first.bytesFreed + next.bytesFreed,
+  pathsForgotten: first.pathsForgotten + next.pathsForgotten,
+  removed: [...first.removed, ...next.removed],
+  isTruncated: first.isTruncated || next.isTruncated,
+});
+
 /** The RPCs about retention. */
-export const retentionHandlers = ({ volumeName, history, restores }: ApiDependencies): Services["recovery"] => ({
+export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => ({
   async getRetention(request) {
+    const { volumeName, history } = on;
     checkVolume(request.volume, volumeName);
     return { policies: toPolicies(await history.policies()) };
   },
 
   async setRetention(request, { audit }) {
+    const { volumeName, history, restores } = on;
     checkVolume(request.volume, volumeName);
     const added = fromPolicies(request.policies);
     const removed = request.removePaths.map((path, at): string => canonicalDirectory(path, `remove_paths[${at}]`));
@@ -28,11 +43,16 @@ export const retentionHandlers = ({ volumeName, history, restores }: ApiDependen
     for (const [at, path] of removed.entries())
       if (!present.has(path)) await refuseGlob(path, `remove_paths[${at}]`, restores);
     if (added.length === 0 && !removed.some((path) => present.has(path))) audit?.changesNothing();
-    await admitNames(history, added);
-    return { policies: toPolicies(await history.setPolicies((now) => changedPolicies(now, added, removed))) };
+    const all = await withReleasePolicies(on, added, removed);
+    const changed = [...all.added.map(({ path }) => path), ...all.removed];
+    if (changed.length > added.length + removed.length) audit?.concerns(changed);
+    await admitNames(history, all.added);
+    const policies = await history.setPolicies((now) => changedPolicies(now, all.added, all.removed));
+    return { policies: toPolicies(policies), warnings: all.warnings };
   },
 
   async applyRetention(request, { signal, rights, audit }) {
+    const { volumeName, history, restores } = on;
     const startMs = performance.now();
     const { dryRun, trustClock } = request;
     checkVolume(request.volume, volumeName);
@@ -42,11 +62,18 @@ export const retentionHandlers = ({ volumeName, history, restores }: ApiDependen
     const tried = fromPolicies(request.policies);
     if (tried.length > 0 && !dryRun) refuse("policies", "is allowed only with dry_run; set them with SetRetention");
     for (const [at, policy] of tried.entries()) await refuseGlob(policy.path, `policies[${at}].path`, restores);
+    const inReleases = await releasePathsOf(on, path, signal);
+    const trees = path === "" || (await restores.isKnown(path)) ? [path, ...inReleases] : inReleases;
     // A mistyped path must not pass for one that has nothing to remove.
-    if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
-    const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
-    const wanted = { path, dryRun, policies, trustsClock: trustClock, catchesUp: true, signal };
-    const retained = await history.applyRetention(wanted);
+    if (trees.length === 0) throw new PathNotFoundError({ path });
+    if (inReleases.length > 0) audit?.concerns([path, ...inReleases]);
+    const { added, warnings } = await withReleasePolicies(on, tried);
+    const policies = added.length > 0 ? changedPolicies(await history.policies(), added) : undefined;
+    const wanted = { dryRun, policies, trustsClock: trustClock, signal };
+    const results: Retained[] = [];
+    for (const tree of trees)
+      results.push(await history.applyRetention({ ...wanted, path: tree, catchesUp: results.length === 0 }));
+    const retained = results.reduce(sumOf);
     if (retained.revisionsRemoved + retained.pathsForgotten === 0 && !trustClock) audit?.changesNothing();
     const ranges = toRanges(retained.removed.filter((range) => rights.mayRead(range.path)));
     const removed = fitting(RevisionRangeSchema, ranges);
@@ -60,6 +87,7 @@ export const retentionHandlers = ({ volumeName, history, restores }: ApiDependen
       truncated: retained.isTruncated || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
+      warnings,
       incomplete: retained.incomplete,
       ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),
     };

@@ -6,9 +6,12 @@ export interface WatchScope {
   readonly recursive: boolean;
   /** A change that is not shown is none for the watch: it neither delays a heartbeat nor causes a gap. */
   readonly isShown?: (path: FilePath) => boolean;
+  /** Paths outside of the scope whose changes are wanted, too. */
+  readonly isRelated?: (path: FilePath) => boolean;
 }
 
-export function covers({ path, recursive, isShown }: WatchScope, changed: FilePath): boolean {
-  const isInside = recursive ? isWithin(changed, path) : changed === path || parentOf(changed) === path;
-  return isInside && (isShown?.(changed) ?? true);
-}
+export const isInside = ({ path, recursive }: WatchScope, changed: FilePath): boolean =>
+  recursive ? isWithin(changed, path) : changed === path || parentOf(changed) === path;
+
+export const covers = (scope: WatchScope, changed: FilePath): boolean =>
+  (isInside(scope, changed) || scope.isRelated?.(changed) === true) && (scope.isShown?.(changed) ?? true);

@@ -15,7 +15,13 @@ const PATHS_MAX = 10_000;
 
 /** `position` becomes the event's resume token: a later watch continues after it. */
 export type WatchEvent =
-  | { readonly kind: "change"; readonly position: FeedPosition; readonly revision: RevisionInfo }
+  | {
+      readonly kind: "change";
+      readonly position: FeedPosition;
+      readonly revision: RevisionInfo;
+      /** The deployed path of a file in a release. */
+      readonly shownPath?: FilePath;
+    }
   | { readonly kind: "gap" | "heartbeat"; readonly position: FeedPosition };
 
 /** How many missing revisions are filled in before an announced one. With more, the watch reports a gap. */

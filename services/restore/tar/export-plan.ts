@@ -32,6 +32,8 @@ const READ_BY_ALL = 0o444;
 
 export interface ExportRequest {
   readonly path: FilePath | "";
+  /** What the archive calls `path`, if not the same. */
+  readonly archivedPath?: string;
   /** Undefined for the files as they are. */
   readonly point: Point | undefined;
   readonly include: readonly string[];
@@ -130,7 +132,8 @@ export class ExportPlan {
 
   private plan(source: SourceRevision, { operation, archivedBytes }: Found = {}): Planned {
     const { type, path, revision, stamp, hardLinkId } = source;
-    if (source.isUnsteady) this.unsteady.add(path);
+    const { path: tree, archivedPath = tree } = this.request;
+    if (source.isUnsteady) this.unsteady.add((archivedPath + path.slice(tree.length)) as FilePath);
     if (type !== "directory")
       return stamp
         ? { path, hardLinkId, from: "live", stamp }

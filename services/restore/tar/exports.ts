@@ -39,15 +39,25 @@ export class Exports {
     const plan = new ExportPlan(this.parts, request, signal);
     const planned = await plan.select();
     const firstNames = await firstNamesIn(planned);
+    const { path: tree, archivedPath = tree } = request;
+    const nameOf = (path: string) => (archivedPath + path.slice(tree.length)) as FilePath;
+    const renamed = (entry: WrittenEntry): WrittenEntry =>
+      archivedPath === tree
+        ? entry
+        : { ...entry, path: nameOf(entry.path), ...(entry.hardLinkOf && { hardLinkOf: nameOf(entry.hardLinkOf) }) };
+    // The size of a header depends on the length of its path.
+    const plannedBytesOf = (each: Planned): number | undefined =>
+      each.from === "revision" && archivedPath === tree ? each.archivedBytes : undefined;
     const sizes = new Map<string, number>();
     const unsized = await filterInSlices(planned, (each) => !plannedBytesOf(each));
     for await (const entries of this.entriesOf(unsized, firstNames, signal, async (entry) => entry))
-      for (const entry of entries) sizes.set(entry.path, archivedBytesOf(entry));
+      for (const entry of entries) sizes.set(entry.path, archivedBytesOf(renamed(entry)));
     let sizeBytes = END_BYTES;
     const sizeOf = (each: Planned): number => plannedBytesOf(each) ?? sizes.get(each.path)!;
     await forEachInSlices(planned, (each) => (sizeBytes += sizeOf(each)));
     // The size of the archive has been announced. Attributes could change it within one tick of the clock.
-    const ready = (entry: WrittenEntry, each: Planned): Promise<WrittenEntry> => {
+    const ready = (found: WrittenEntry, each: Planned): Promise<WrittenEntry> => {
+      const entry = renamed(found);
       if (each.from === "live" && archivedBytesOf(entry) !== sizeOf(each))
         throw new ExportOvertakenError({ path: each.path });
       return readAhead(entry);
@@ -100,9 +110,6 @@ export class Exports {
     return entry.link ? entry : { ...entry, read: () => readRevision(store, info.content!, path, revision) };
   }
 }
-
-const plannedBytesOf = (each: Planned): number | undefined =>
-  each.from === "revision" ? each.archivedBytes : undefined;
 
 const revisionIdOf = (each: Planned) =>
   each.from === "revision" && each.operation

@@ -3,6 +3,7 @@
  * everybody: macOS finds a file by any normal form, and versions up to 0.3.0 have written and taken only NFC.
  */
 import type { SafefileClient } from "../client.js";
+import { problemOfPath } from "../paths/path-problem.js";
 import { spelled } from "../paths/spelling.js";
 import { isReason } from "../safefile-error.js";
 
@@ -13,11 +14,14 @@ export type IsComposed = (directory: string, name: string) => Promise<boolean>;
 export const composedIn =
   (client: SafefileClient, root: string | undefined, signal: AbortSignal): IsComposed =>
   async (directory, name) => {
+    const pathOf = (last: string) => [root, directory, last].filter(Boolean).join("/");
     const look = (last: string) =>
-      client.stat([root, directory, last].filter(Boolean).join("/"), { signal }).then(
+      client.stat(pathOf(last), { signal }).then(
         () => "found",
         (error: unknown) => {
-          if (isReason(error, "PATH_INVALID") && error.message.includes("U+FFFD")) return "older service";
+          // Only a version without escapes refuses the spelling of a valid path.
+          if (isReason(error, "PATH_INVALID") && error.metadata.field && !problemOfPath(pathOf(last)))
+            return "older service";
           // The transfer reports what is wrong with the path or the rights.
           if (REFUSALS.some((reason) => isReason(error, reason))) return "missing";
           throw error;

@@ -1978,7 +1978,7 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
   incomplete: string;
 
   /**
-   * What the call does not reach, such as the releases of a deployed path. For people.
+   * What the tried policies do not reach, such as the releases of a deployed path. For people.
    *
    * @generated from field: repeated string warnings = 30;
    */
@@ -3844,6 +3844,8 @@ export const RecoveryService: GenService<{
   },
   /**
    * Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+   * The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+   * policy below a deployed path is refused with PATH_INVALID.
    *
    * @generated from rpc safefile.v1.RecoveryService.SetRetention
    */
@@ -3857,7 +3859,7 @@ export const RecoveryService: GenService<{
    * volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
    * it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
    * PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-   * programs notice a stream that was cut off.
+   * programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
    *
    * @generated from rpc safefile.v1.RecoveryService.ExportTree
    */

@@ -1,0 +1,69 @@
+import { type FilePath, isWithin } from "../../model/path.js";
+import { releaseOf, shownOf } from "../../model/release.js";
+import { isInside, type WatchScope } from "../../read/watch/scope.js";
+import type { WatchEvent } from "../../read/watch/watcher.js";
+import type { ApiDependencies } from "../dependencies.js";
+import { inRelease, linkAbove } from "./resolution.js";
+
+/** Dropped changes delay the watcher's own heartbeats, so one is sent in their place at this interval. */
+const HEARTBEAT_MS = 1_000;
+
+/** Widens a watch by what matters if its path is deployed, now or later: links above it, and their releases. */
+export const withReleases = (scope: WatchScope): WatchScope => ({
+  ...scope,
+  isRelated(changed) {
+    const shown = shownOf(changed);
+    return isWithin(scope.path, changed) || (shown?.from === "entry" && isInside(scope, shown.path as FilePath));
+  },
+});
+
+/** Turns a switch into a gap, names changes of the served release by the watched path, and drops other related ones. */
+export async function* asDeployed(
+  on: ApiDependencies,
+  scope: WatchScope,
+  events: AsyncIterable<WatchEvent>,
+): AsyncGenerator<WatchEvent> {
+  let served: string | undefined;
+  let sentMs: number | undefined;
+  for await (const event of events) {
+    const { position } = event;
+    if (sentMs === undefined || event.kind === "gap") {
+      // A watch also takes a path that the replica cannot reach.
+      const above = await linkAbove(on, scope.path).catch(() => undefined);
+      served = above?.current && scope.isShown?.(above.link) ? inRelease(above, above.current) : undefined;
+      sentMs = performance.now();
+    }
+    const due: WatchEvent[] = [];
+    if (event.kind !== "change") due.push(event);
+    else {
+      const { revision } = event;
+      const { path } = revision;
+      const isOwn = isInside(scope, path);
+      if (isWithin(scope.path, path)) {
+        const release = releaseOf(path, revision.content?.link);
+        if (
+          release ||
+          served?.startsWith(`${path}.releases/`) ||
+          (!isOwn && !served && (await hasReleases(on, path)))
+        ) {
+          served = release ? `${path}.releases/${release}${scope.path.slice(path.length)}` : undefined;
+          // A watch that resumes from the gap must still get the change of the link.
+          due.push({
+            kind: "gap",
+            position: { ...position, sequence: Math.max(0, position.sequence - Number(isOwn)) },
+          });
+        }
+      }
+      if (isOwn) due.push(event);
+      else if (served && isWithin(path, served))
+        due.push({ ...event, shownPath: (scope.path + path.slice(served.length)) as FilePath });
+    }
+    if (due.length === 0 && performance.now() - sentMs >= HEARTBEAT_MS) due.push({ kind: "heartbeat", position });
+    if (due.length > 0) sentMs = performance.now();
+    yield* due;
+  }
+}
+
+/** A resumed watch has not seen the link that a change has removed. */
+const hasReleases = ({ mutations }: ApiDependencies, path: FilePath): Promise<boolean> =>
+  mutations.files.peekAnyway(`${path}.releases` as FilePath).then(Boolean, () => false);
