@@ -159,6 +159,10 @@ test("commands read the release of a deployed path, now and in the past, or say 
   await ops.remove("www.releases/1/in/index");
   for (const more of ["", " --revision 1"]) await ends(0, `restore www/in/index${more}`);
   assert.equal(served("www/in/index"), "one");
+  await ops.remove("www.releases/1/in/index");
+  assert.equal((await ops.history.deletion("www/in/index")).file?.path, "www/in/index");
+  await ops.undelete("www/in/index");
+  await ops.rollback("www/in/index", 1);
   await ops.link("plain", "missing");
   assert.match(await ends(0, "du plain"), /only the link, and not missing/);
 
@@ -194,6 +198,7 @@ test("a program reads by the deployed path, needs rights for the release, and ge
   assert.equal((await ops.snapshots.list("closed")).length, 1);
   for (const attempt of [
     () => amy.read("closed/in/a"),
+    () => amy.rollback("closed/in/a", 1),
     () => amy.stat("closed/in/a"),
     () => all(amy.list("closed")),
     () => amy.exportTree("closed"),

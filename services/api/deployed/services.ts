@@ -3,11 +3,13 @@
  *
  *     reads, exports                      read the release, under the named path
  *     captures, status, snapshots, usage  work on the release, and name it in their answers
+ *     rollbacks, deleted files            below the link, work on the served release
  *     schedules                           are refused, since they would store no file
  *     restores, watches                   see restore.ts and watch.ts
  *     retention, purges                   see history.ts
  */
 import { PathNotPlainError } from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Services } from "../grpc/services.js";
@@ -27,6 +29,13 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       const { path } = (await resolve(on, sent.path, undefined, context)) ?? {};
       return await handler(path ? redirected(sent, { path }, context) : sent, context);
     };
+  /** A path with revisions from before the first deploy keeps its own numbers, and so does the link. */
+  const belowLink = async <Request extends { readonly path: string }>(sent: Request, context: CallContext) => {
+    // The handler reports a path that the replica cannot reach.
+    const { path, rest } = (await resolve(on, sent.path, undefined, context).catch(() => undefined)) ?? {};
+    if (!path || !rest || (await on.restores.isKnown(sent.path as FilePath))) return sent;
+    return redirected(sent, { path }, context);
+  };
   return {
     ...services,
     fileOps: {
@@ -45,6 +54,11 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
         if (!path) return await history.listPast(sent, context);
         return renamed(await history.listPast(redirected(sent, { path }, context), context), path, sent.path);
       },
+      async listDeleted(sent, context) {
+        const request = await belowLink(sent, context);
+        const answer = await history.listDeleted(request, context);
+        return request === sent ? answer : renamed(answer, request.path, sent.path);
+      },
       getUsage: onRelease(history.getUsage),
     },
     capture: {
@@ -59,6 +73,11 @@ export function withDeployedPaths(on: ApiDependencies, services: Services): Serv
       },
     },
     snapshots: { ...snapshots, createSnapshot: onRelease(snapshots.createSnapshot) },
-    recovery: { ...recovery, purgeRevisions: namingReleases(on, recovery.purgeRevisions) },
+    recovery: {
+      ...recovery,
+      rollbackFile: async (sent, context) => await recovery.rollbackFile(await belowLink(sent, context), context),
+      undeleteFile: async (sent, context) => await recovery.undeleteFile(await belowLink(sent, context), context),
+      purgeRevisions: namingReleases(on, recovery.purgeRevisions),
+    },
   };
 }
