@@ -1,6 +1,6 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { CutOffError, meaningOf } from "../errors/index.js";
+import { CutOffError, meaningOf, redisFailureIn } from "../errors/index.js";
 import { pause, until, within } from "../model/waiting.js";
 import { codeOf, ignoreRefusal } from "../volume/volume.js";
 import type { Components } from "./assembly.js";
@@ -17,8 +17,9 @@ const CONNECT_POLL_MS = 50;
 export class Availability {
   /** From the end of the recovery until the drain. */
   isServing = false;
-  /** Whether the server of the index took the last heartbeat. A full one answers probes, but takes no write. */
+  /** False when the server of the index has refused the last heartbeat. A full one answers probes, but takes no write. */
   private indexTakesWrites = true;
+  private isVolumeFull = false;
   private storeFailure: unknown;
   private beats = 0;
   private wasCutOff = false;
@@ -38,13 +39,16 @@ export class Availability {
     // A Redis that is away for all replicas leaves them serving, so that reads go on.
     const serving = this.isServing && hasVolume && !placement.isCutOff;
     const hasRedis = placement.isConnected && this.indexTakesWrites;
-    const takesChanges = serving && storeReads && hasRedis && engine.incarnation.hasEntered && !this.state.refusal();
+    const isWritable = engine.incarnation.hasEntered && !this.isVolumeFull;
+    const takesChanges = serving && storeReads && hasRedis && isWritable && !this.state.refusal();
     server.health.set({ serving, takesChanges, storeReads });
   }
 
   /** Every read of the history begins with the manifest. */
   async checkStore(): Promise<void> {
-    const [read] = await Promise.allSettled([this.components.engine.archive.manifests.current()]);
+    const { archive, reserve } = this.components.engine;
+    const [read, free] = await Promise.allSettled([archive.manifests.current(), reserve.freeBytes()]);
+    this.isVolumeFull = free.status === "fulfilled" && free.value < this.config.inlineBytesMax;
     this.storeFailure = read.status === "rejected" ? read.reason : undefined;
   }
 
@@ -62,7 +66,7 @@ export class Availability {
     try {
       await engine.index.beat(engine.incarnation.id, ++this.beats, 2 * this.config.incarnationDeadMs);
     } catch (error) {
-      this.indexTakesWrites = false;
+      this.indexTakesWrites = !redisFailureIn(error)?.isReply;
       notices.indexAway(error);
       throw error;
     }

@@ -88,7 +88,11 @@ export const PERIODIC = {
     from: "connected",
     until: "close",
   },
-  "the check of the store": { does: "tells health whether the manifest reads", ...beat, from: "connected" },
+  "the check of the store": {
+    does: "tells health whether the manifest reads, and whether the volume is full",
+    ...beat,
+    from: "connected",
+  },
   "the claim of the keys in Redis": {
     does: "tells copies of the volume that its keys are in use",
     every: [10_000],

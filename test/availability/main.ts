@@ -6,6 +6,7 @@
  * - REVISIONS (100000): how many the volume gets, each with a request id, before Redis servers fail.
  * - NGINX=1: the programs call through nginx, with the settings of the manual.
  * - CHECKOUT: the libraries are those of this built checkout of version 0.4.0.
+ * - ON=glusterfs: the replicas are on two hosts of that volume.
  * - SHORT=1: see `Trial.isShort`.
  */
 import { execFileSync } from "node:child_process";

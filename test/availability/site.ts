@@ -6,7 +6,7 @@ import type { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
-import { tempVolume } from "../support/volume.js";
+import { CELLS, type CellName } from "../tour/cell.js";
 
 export const THREE = [0, 1, 2] as const;
 
@@ -23,7 +23,8 @@ export class Site {
 
   private constructor(
     readonly cleanup: Cleanup,
-    readonly volume: string,
+    /** Where the hosts see the volume. */
+    private readonly mounts: readonly string[],
     private readonly config: Readonly<Record<string, unknown>>,
   ) {}
 
@@ -31,11 +32,17 @@ export class Site {
   static async start(cleanup: Cleanup, config: object, isOld: boolean): Promise<Site> {
     const main = isOld ? await releasedVersion(cleanup, "0.4.0") : undefined;
     assert(main || !isOld, "version 0.4.0 is built from the git history, which this checkout lacks");
-    const site = new Site(cleanup, await tempVolume(cleanup), { ...config });
+    const site = new Site(cleanup, (await CELLS[(process.env.ON || "ext4") as CellName](cleanup)).mounts, {
+      ...config,
+    });
     giveToOrdinaryUser(site.volume);
     for (const at of THREE) await site.startRedis(at);
     for (const at of THREE) await site.startReplica(at, main);
     return site;
+  }
+
+  get volume(): string {
+    return this.mounts[0]!;
   }
 
   async startRedis(at: number): Promise<void> {
@@ -44,7 +51,8 @@ export class Site {
   }
 
   async startReplica(at: number, main?: string): Promise<void> {
-    const { cleanup, volume, config } = this;
+    const { cleanup, mounts, config } = this;
+    const volume = mounts[at % mounts.length]!;
     const redis = THREE.map((server) => `redis://${redisHostOf(at)}:${redisPortOf(server)}`);
     const env = { SAFEFILE_LISTEN: this.addresses[at]! };
     this.replicas[at] = await startReplica({

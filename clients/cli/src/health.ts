@@ -5,7 +5,8 @@ import { CliError, EXIT } from "./failure.js";
 
 const WAIT_MS = 30_000;
 const POLL_MS = 200;
-const NO_CHANGES = " reads, but takes no changes. `safefile incidents --unresolved` says why.";
+const NO_CHANGES =
+  " reads, but takes no changes: Redis is away, or it or the volume is full. `safefile report` shows which.";
 const STORE_UNREAD = ", but cannot read its store. `safefile incidents --unresolved` says why.";
 
 /** `health` */
@@ -30,19 +31,21 @@ export async function health(context: CommandContext, { wait = false }: { readon
     takesChanges: await ask("takesChanges"),
     storeReads: await ask("storeReads"),
   };
+  // Only the replica that the client has chosen is asked.
+  const who = address.includes(", ") ? `One of ${address}` : address;
   const limit = facts.storeReads === false ? STORE_UNREAD : facts.takesChanges === false ? NO_CHANGES : "";
-  if (!unpublished) return await output.result(facts, `${address} is serving${limit}`);
+  if (!unpublished) return await output.result(facts, `${who} is serving${limit}`);
   // The exit code stays 0: a probe must not take a replica away that serves all other paths.
   if (unpublished instanceof SafefileError)
     return await output.result(
       { ...facts, unpublishedError: unpublished.message },
-      `${address} is serving, but did not tell whether all committed changes are published. Ask again.`,
+      `${who} is serving, but did not tell whether all committed changes are published. Ask again.`,
       unpublished.message,
     );
   const lines = unpublished.map(({ message }) => message);
   await output.result(
     { ...facts, unpublished },
-    `${address} is serving, but a committed change cannot be published:`,
+    `${who} is serving, but a committed change cannot be published:`,
     ...(lines.length > 0
       ? lines
       : ["`safefile incidents --unresolved` shows an administrator where, and what ends that."]),

@@ -3567,9 +3567,7 @@ type WatchFilesResponse struct {
 	//	*WatchFilesResponse_Change
 	//	*WatchFilesResponse_Gap
 	//	*WatchFilesResponse_Heartbeat
-	Event isWatchFilesResponse_Event `protobuf_oneof:"event"`
-	// In the first event: what the watch does not reach, such as the releases of a deployed path. For people.
-	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Event         isWatchFilesResponse_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3641,13 +3639,6 @@ func (x *WatchFilesResponse) GetHeartbeat() *WatchHeartbeat {
 		if x, ok := x.Event.(*WatchFilesResponse_Heartbeat); ok {
 			return x.Heartbeat
 		}
-	}
-	return nil
-}
-
-func (x *WatchFilesResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
 	}
 	return nil
 }
@@ -4071,13 +4062,12 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"event_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\n" +
 	"\n" +
 	"\bWatchGap\"\x10\n" +
-	"\x0eWatchHeartbeat\"\xf7\x01\n" +
+	"\x0eWatchHeartbeat\"\xdb\x01\n" +
 	"\x12WatchFilesResponse\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x121\n" +
 	"\x06change\x18\x02 \x01(\v2\x17.safefile.v1.FileChangeH\x00R\x06change\x12)\n" +
 	"\x03gap\x18\x03 \x01(\v2\x15.safefile.v1.WatchGapH\x00R\x03gap\x12;\n" +
-	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeat\x12\x1a\n" +
-	"\bwarnings\x18\x1e \x03(\tR\bwarningsB\a\n" +
+	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeatB\a\n" +
 	"\x05event\"5\n" +
 	"\tPathQuery\x12(\n" +
 	"\x05point\x18\x01 \x01(\v2\x12.safefile.v1.PointR\x05point\"\xbd\x01\n" +

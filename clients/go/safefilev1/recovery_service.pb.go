@@ -3561,7 +3561,7 @@ type ApplyRetentionResponse struct {
 	PathsForgotten int64 `protobuf:"varint,10,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
 	// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
 	Incomplete string `protobuf:"bytes,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
-	// What the call does not reach, such as the releases of a deployed path. For people.
+	// What the tried policies do not reach, such as the releases of a deployed path. For people.
 	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -122,12 +122,14 @@ type RecoveryServiceClient interface {
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+	// The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+	// policy below a deployed path is refused with PATH_INVALID.
 	SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error)
 	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
 	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
 	// it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
 	// PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-	// programs notice a stream that was cut off.
+	// programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
 	ExportTree(ctx context.Context, in *ExportTreeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportTreeResponse], error)
 	// Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
 	// writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
@@ -534,12 +536,14 @@ type RecoveryServiceServer interface {
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+	// The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+	// policy below a deployed path is refused with PATH_INVALID.
 	SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error)
 	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
 	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
 	// it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
 	// PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-	// programs notice a stream that was cut off.
+	// programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
 	ExportTree(*ExportTreeRequest, grpc.ServerStreamingServer[ExportTreeResponse]) error
 	// Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
 	// writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the

@@ -552,18 +552,16 @@ class WatchHeartbeat(_message.Message):
     def __init__(self) -> None: ...
 
 class WatchFilesResponse(_message.Message):
-    __slots__ = ("resume_token", "change", "gap", "heartbeat", "warnings")
+    __slots__ = ("resume_token", "change", "gap", "heartbeat")
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
     CHANGE_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
-    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     resume_token: str
     change: FileChange
     gap: WatchGap
     heartbeat: WatchHeartbeat
-    warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ...) -> None: ...
 
 class PathQuery(_message.Message):
     __slots__ = ("point",)

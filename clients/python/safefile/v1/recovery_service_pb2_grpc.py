@@ -344,6 +344,8 @@ class RecoveryServiceServicer:
 
     def SetRetention(self, request, context):
         """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+        The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+        policy below a deployed path is refused with PATH_INVALID.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -354,7 +356,7 @@ class RecoveryServiceServicer:
         volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
         it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
         PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-        programs notice a stream that was cut off.
+        programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

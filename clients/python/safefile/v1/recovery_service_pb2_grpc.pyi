@@ -116,13 +116,16 @@ class RecoveryServiceStub:
     GetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
     SetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]
-    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+    The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+    policy below a deployed path is refused with PATH_INVALID.
+    """
     ExportTree: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]
     """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
     volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
     it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
     PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-    programs notice a stream that was cut off.
+    programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
     """
     ImportTree: _grpc.StreamUnaryMultiCallable[_recovery_service_pb2.ImportTreeRequest, _recovery_service_pb2.ImportTreeResponse]
     """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
@@ -230,13 +233,16 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     GetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]  # type: ignore[assignment]
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
     SetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]  # type: ignore[assignment]
-    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+    The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+    policy below a deployed path is refused with PATH_INVALID.
+    """
     ExportTree: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]  # type: ignore[assignment]
     """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
     volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
     it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
     PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-    programs notice a stream that was cut off.
+    programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
     """
     ImportTree: _aio.StreamUnaryMultiCallable[_recovery_service_pb2.ImportTreeRequest, _recovery_service_pb2.ImportTreeResponse]  # type: ignore[assignment]
     """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
@@ -467,7 +473,10 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.SetRetentionRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.SetRetentionResponse, _abc.Awaitable[_recovery_service_pb2.SetRetentionResponse]]:
-        """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+        """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+        The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
+        policy below a deployed path is refused with PATH_INVALID.
+        """
 
     @_abc_1.abstractmethod
     def ExportTree(
@@ -479,7 +488,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
         it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
         PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
-        programs notice a stream that was cut off.
+        programs notice a stream that was cut off. For a deployed path, it sends the release under the named path.
         """
 
     @_abc_1.abstractmethod

@@ -3124,9 +3124,6 @@ pub struct WatchFilesResponse {
     /// Give this back as `resume_token` to continue after this event.
     #[prost(string, tag="1")]
     pub resume_token: ::prost::alloc::string::String,
-    /// In the first event: what the watch does not reach, such as the releases of a deployed path. For people.
-    #[prost(string, repeated, tag="30")]
-    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// What happened.
     #[prost(oneof="watch_files_response::Event", tags="2, 3, 4")]
     pub event: ::core::option::Option<watch_files_response::Event>,
@@ -4923,7 +4920,7 @@ pub struct ApplyRetentionResponse {
     /// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
     #[prost(string, tag="11")]
     pub incomplete: ::prost::alloc::string::String,
-    /// What the call does not reach, such as the releases of a deployed path. For people.
+    /// What the tried policies do not reach, such as the releases of a deployed path. For people.
     #[prost(string, repeated, tag="30")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
