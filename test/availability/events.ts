@@ -41,6 +41,7 @@ export const UPGRADE: TrialEvent = { name: "rolling upgrade from 0.4.0", pauseMs
 
 export const EVENTS: readonly TrialEvent[] = [
   UPGRADE,
+  { name: "no failure", pauseMsMax: 1_000, happen: () => sleep(LEASE_MS) },
   { name: "rolling restart", pauseMsMax: 1_000, happen: restartInTurn },
   {
     name: "replica killed",

@@ -22,7 +22,7 @@ import { EVENTS, UPGRADE } from "./events.js";
 import { enterOwnNetwork, isInOwnNetwork } from "./network.js";
 import type { Noticed } from "./program.js";
 import { Site } from "./site.js";
-import { BARE, runEvent, type Trial, violationsOf } from "./trial.js";
+import { BARE, runEvent, type Trial, violationsOf, warmUp } from "./trial.js";
 
 const { env } = process;
 const events = EVENTS.filter(({ name }) => new RegExp(env.EVENTS ?? "").test(name));
@@ -88,6 +88,7 @@ try {
   for (const event of events) {
     if (event === events.find(({ name }) => name.startsWith("Redis")))
       await addRevisions(trial.site, Number(env.REVISIONS ?? 100_000));
+    if (event === events[0] && !trial.isShort) await warmUp(trial);
     const noticed = await runEvent(trial, event);
     say(`| ${event.name} | libraries | ${rowOf(clients.map(({ name }) => noticed.get(name)!))} |`);
     say(`| | ${BARE} | ${rowOf([noticed.get(BARE)!])} |`);

@@ -3,8 +3,9 @@ import path from "node:path";
 import { pause, until } from "../../services/model/waiting.js";
 import type { Driver } from "../conformance/driver.js";
 
-const PACE_MS = 400;
-const RESTORE_PACE_MS = 1_500;
+/** Six programs then take about half of two cores. With more, their calls queue even while nothing fails. */
+const PACE_MS = 800;
+const RESTORE_PACE_MS = 4_000;
 /** How long the watch gets for the last change. */
 const LAST_EVENT_MS_MAX = 20_000;
 

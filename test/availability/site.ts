@@ -70,7 +70,11 @@ export class Site {
   async untilHealthy(): Promise<void> {
     for (const address of this.addresses) {
       const client = new SafefileClient({ address });
-      const takesChanges = async () => (await client.health().catch(() => undefined))?.takesChanges;
+      const takesChanges = () =>
+        client.health().then(
+          (health) => health.takesChanges ?? health.serving,
+          () => false,
+        );
       const isHealthy = await until({ pauseMs: 100, msMax: 60_000 }, takesChanges);
       client.close();
       assert(isHealthy, `${address} takes no changes, although all parts are back`);

@@ -48,6 +48,11 @@ export async function runEvent(trial: Trial, event: TrialEvent): Promise<Map<str
   return new Map(await Promise.all([...programs].map(finish)));
 }
 
+/** The first seconds of a JVM or of Node are slow by themselves. */
+export async function warmUp(trial: Trial): Promise<void> {
+  await runEvent(trial, { name: "warm-up", pauseMsMax: Infinity, happen: () => sleep(10_000) });
+}
+
 /** Neither a service config nor nginx can tell a silent replica from a long call. */
 const isPromised = ({ isBehindProxy }: Trial, { isSilent }: TrialEvent, program: string): boolean =>
   !isSilent || !(isBehindProxy || program === BARE);

@@ -28,7 +28,7 @@ test("I5: all replicas follow the index, also one that was frozen, and old data 
   assert.equal(readFileSync(`${volume}/log`, "utf8"), "abcd");
 });
 
-test("a replica that alone has lost the index leaves it there and stops serving; without any Redis, all serve reads", async (t) => {
+test("a replica that alone has lost the index leaves it there, stops serving and releases its job; without any Redis, all serve reads", async (t) => {
   const { cleanup, servers, urls, start, epochs } = await threeServers(t);
   const relay = new Relay(() => servers[0].port);
   cleanup.defer(() => relay.stop());
@@ -38,11 +38,16 @@ test("a replica that alone has lost the index leaves it there and stops serving;
     eventually(async () =>
       assert.deepEqual(await client.health(), { serving, takesChanges, storeReads: true, published: true }),
     );
-  await two.client.write("a", "x");
+  const { operationId } = await two.client.write("a", "x");
+  await two.client.write("a", "ruined");
+  const { lockId } = await two.client.locks.acquire("a");
+  const { restoreId } = await one.client.startRestore("", { tree: true, asOf: { operation: operationId } });
   await relay.stop();
   await healthOf(one, false, false);
   await assert.rejects(one.client.write("a", "y"), { reason: "INDEX_UNAVAILABLE", message: /another replica/ });
   await healthOf(two, true, true);
+  await two.client.locks.release(lockId);
+  await two.client.waitForRestore(restoreId, { signal: AbortSignal.timeout(60_000) });
   assert.deepEqual(epochs(), []);
 
   await Promise.all(servers.map((server) => server.kill()));
