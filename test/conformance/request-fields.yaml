@@ -55,7 +55,7 @@ exceptions:
   - why: The caller fills in the generated message, or an object with its fields.
     fields: [RestorePoints]
   - why: The console and the command set it. These clients keep a file's time by a restore.
-    clients: [python, java, rust]
+    clients: [go, python, java, rust]
     fields: [RollbackFileRequest.keep_times]
   - why: The service resolves a deployed path in each call. Only the command asks beforehand, to print the release.
     fields: [StatFileRequest.resolve, PathQuery]
