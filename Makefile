@@ -98,7 +98,7 @@ check-version: build ## every package, lock file, deployment file and page has t
 test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
 	@$(redis) && node scripts/test.mjs $(or $(TESTS),--tier fast)
 
-quick = $(addprefix test/,locks config errors index/feed storage/journal write/pipeline write/uploads regress system/files system/changes) clients/cli/src clients/typescript/src
+quick = $(addprefix test/,locks config errors index/feed storage/journal write/pipeline write/uploads regress system/files) clients/cli/src clients/typescript/src
 test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
 	@$(redis) && node scripts/test.mjs --tier fast $(quick)
 

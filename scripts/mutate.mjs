@@ -13,13 +13,13 @@ const TESTS = {
     "storage/recovery/past",
     "storage/journal/writer",
     "regress/013-journal-tail",
-    "storage/journal/odd",
+    "storage/journal/odd.slow",
     "storage/journal/journals",
-    "storage/journal/followed",
+    "storage/journal/followed.slow",
     "storage/journal/journal",
   ],
   feed: ["index/feed/announcer"],
-  pipeline: ["write/pipeline/commit-stage", "write/pipeline/commit"],
+  pipeline: ["write/pipeline/commit-stage", "write/pipeline/commit.slow"],
 };
 const SEEDS = 30;
 const CONCURRENCY = 2;

@@ -112,7 +112,7 @@ const LIVE = [
 ];
 /** The RPCs that accept a directory. */
 const FOR_DIRECTORIES = ["StatFile", "ListFiles", "DeleteFile", "DeleteFile of a tree", "MakeDirectory", "MoveFile"];
-/** The paths that are links themselves, and the RPCs that work on a link. test/system/links.test.ts has those cases. */
+/** The paths that are links themselves, and the RPCs that work on a link. test/system/links.slow.test.ts has those cases. */
 const LINK = /^(link-[a-z]+|was-file\.txt)$/;
 const FOR_LINKS =
   /^(StatFile|ListRevisions|MakeLink|RollbackFile|(Delete|Move|Copy)File.*|.*, (delete|move|copy|rollback).*)$/;

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./changes.test.js");
+await import("./changes.slow.test.js");

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./links.test.js");
+await import("./links.slow.test.js");

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../../support/replica.js";
 
 runReplicasAsRoot();
-await import("./export.test.js");
+await import("./export.slow.test.js");

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../../support/replica.js";
 
 runReplicasAsRoot();
-await import("./lane.test.js");
+await import("./lane.slow.test.js");
