@@ -21,9 +21,10 @@ export interface TrialEvent {
   happen(site: Site, outage: () => Promise<void>): Promise<void>;
 }
 
-async function restartInTurn(site: Site): Promise<void> {
+async function restartInTurn(site: Site, isOld = false): Promise<void> {
   for (const at of THREE) {
-    await site.replicas[at]!.stop();
+    // Behind nginx, version 0.4.0 may hang after its drain. `stop` then kills it, as a supervisor would.
+    await site.replicas[at]!.stop().catch((error: unknown) => isOld || Promise.reject(error));
     await site.startReplica(at);
     await sleep(SETTLE_MS);
   }
@@ -37,12 +38,16 @@ const withoutPackets =
   };
 
 /** It needs a site that runs version 0.4.0, so it comes first. */
-export const UPGRADE: TrialEvent = { name: "rolling upgrade from 0.4.0", pauseMsMax: 1_000, happen: restartInTurn };
+export const UPGRADE: TrialEvent = {
+  name: "rolling upgrade from 0.4.0",
+  pauseMsMax: 1_000,
+  happen: (site) => restartInTurn(site, true),
+};
 
 export const EVENTS: readonly TrialEvent[] = [
   UPGRADE,
   { name: "no failure", pauseMsMax: 1_000, happen: () => sleep(LEASE_MS) },
-  { name: "rolling restart", pauseMsMax: 1_000, happen: restartInTurn },
+  { name: "rolling restart", pauseMsMax: 1_000, happen: (site) => restartInTurn(site) },
   {
     name: "replica killed",
     // The call itself takes time, too, after the lease has ended.

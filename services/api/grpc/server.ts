@@ -5,6 +5,7 @@ import { protectSocket, removeDeadSocket } from "../../access/socket-file.js";
 import type { Config } from "../../config/config.js";
 import type { Reloaded } from "../../config/named-files.js";
 import { DrainingError } from "../../errors/index.js";
+import { waitFor } from "../../model/waiting.js";
 import { ConsoleServer, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
@@ -104,16 +105,13 @@ export class Server {
 
   /** Takes no new calls, and waits up to `ms` for those under way. Then it answers the rest with an error. */
   async close(ms: number): Promise<void> {
-    const closed = this.goAway();
+    const closed = Promise.all([this.goAway(), this.console.close()]);
     this.health.endWatches();
-    const giveUp = (): void => {
+    if (!(await waitFor(closed, ms))) {
       this.calls.answerAll(new DrainingError());
-      // An immediate shutdown would drop these answers.
-      setTimeout(() => this.disconnect(), DISCONNECT_MS);
-    };
-    const timer = setTimeout(giveUp, ms);
-    await Promise.all([closed, this.console.close()]);
-    clearTimeout(timer);
+      // An immediate shutdown would drop these answers. No wait follows it: a proxy may never close its end.
+      if (!(await waitFor(closed, DISCONNECT_MS))) this.disconnect();
+    }
     this.healthServer.forceShutdown();
     this.narrowWindows();
   }

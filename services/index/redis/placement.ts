@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
-import { pause } from "../../model/waiting.js";
+import { pause, waitFor } from "../../model/waiting.js";
 import { ignoreRefusal } from "../../volume/volume.js";
 import type { Line } from "./line.js";
 import type { Peers } from "./peers.js";
@@ -11,6 +11,8 @@ const CHECK_MS = 500;
 const MOVE_AFTER_MS = 1_500;
 /** By then the other replicas have noticed a failure that they share with this one. */
 const CUT_OFF_AFTER_MS = 3_000;
+/** A server whose last probe has failed gets this long, so that a frozen one does not delay each step of a move. */
+const FAILING_WAIT_MS = 100;
 /** The values of an epoch in the hash `placement`: before and after the old index on that server was invalidated. */
 const CHOSEN = "chosen";
 const ACTIVE = "active";
@@ -50,6 +52,7 @@ export class Placement {
   /** The newest epoch seen, and the one whose server is in use. */
   private epoch = "";
   private attached: string | undefined;
+  private readonly failing = new Set<string>();
   private hasUsedIndex = false;
   /** When this replica lost Redis, and `PeerSummary.connectedMs` of that time. */
   private loss: { readonly sinceMs: number; readonly connectedMs: number } | undefined;
@@ -116,10 +119,17 @@ export class Placement {
   private async probe(): Promise<Map<string, string | null>> {
     const { indexUrls, redisUrls } = this.servers;
     const answers = new Map<string, string | null>();
-    const ask = async (url: string) =>
-      answers.set(url, await this.servers.clientOf(url).hget(this.line.key("placement"), this.epoch));
-    await Promise.allSettled([...new Set([...indexUrls, ...redisUrls])].map(ask));
-    return answers;
+    const ask = async (url: string): Promise<void> => {
+      try {
+        answers.set(url, await this.servers.clientOf(url).hget(this.line.key("placement"), this.epoch));
+        this.failing.delete(url);
+      } catch {
+        this.failing.add(url);
+      }
+    };
+    const urls = [...new Set([...indexUrls, ...redisUrls])];
+    await Promise.all(urls.map((url) => (this.failing.has(url) ? waitFor(ask(url), FAILING_WAIT_MS) : ask(url))));
+    return new Map(answers);
   }
 
   private async follow(answers: ReadonlyMap<string, string | null>): Promise<void> {

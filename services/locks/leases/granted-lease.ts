@@ -3,7 +3,8 @@ import { LockLostError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
 import type { LockEntry, Owner } from "./entry.js";
 import type { PathLease } from "./path-lease.js";
-import type { Quorum } from "./quorum.js";
+import { type Quorum, SplitRenewalError } from "./quorum.js";
+import type { LockServer } from "./server.js";
 import type { Waiter } from "./waiter.js";
 
 /** For this long after a grant, a replica's queue may go before an earlier request at another replica. */
@@ -81,15 +82,18 @@ export class GrantedLease implements PathLease {
       this.endsMs = endsMs;
       this.hasFailed = false;
       this.want(wanted);
-      void missing.then((servers) => {
-        if (!this.isOver && !this.lost.aborted) void this.quorum.replicate(this.entry, servers, this.termMs);
-      });
-    } catch {
+      void missing.then((servers) => this.replicate(servers));
+    } catch (error) {
+      if (error instanceof SplitRenewalError) this.replicate(error.missing);
       this.hasFailed = true; // the next tick tries again until the term ends
     } finally {
       this.renewing = undefined;
     }
     this.watch();
+  }
+
+  private replicate(missing: readonly LockServer[]): void {
+    if (!this.isOver && this.remainingMs > 0) void this.quorum.replicate(this.entry, missing, this.termMs);
   }
 
   /** Notes that a request of this rank waits for it at another replica. */

@@ -49,6 +49,13 @@ export interface Renewed {
   readonly missing: Promise<readonly LockServer[]>;
 }
 
+/** A bare majority had granted the lease, and one of those servers has failed. No majority says that it has ended. */
+export class SplitRenewalError extends Error {
+  constructor(readonly missing: readonly LockServer[]) {
+    super("too few lock servers have the lease");
+  }
+}
+
 /** Releases that are sent to the servers together. */
 interface Releases {
   readonly args: string[];
@@ -166,6 +173,9 @@ export class Quorum {
       const renewed = await this.redlock.extend(lock, termMs, { retryCount: 0 });
       const missing = Promise.all(renewed.attempts).then(() => [...asking.without]);
       return { lock: renewed, endsMs: this.endOf(askedMs, asking), wanted: wantedOf(asking), missing };
+    } catch (error) {
+      const isMinority = grants(asking.replies).length > 0 && asking.without.size < this.majority;
+      throw isMinority ? new SplitRenewalError([...asking.without]) : error;
     } finally {
       this.asking.delete(entry.id);
     }

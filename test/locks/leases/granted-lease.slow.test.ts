@@ -147,3 +147,18 @@ test("no lease can be taken under an entry that only waits", async (t) => {
   hold.release();
   assert.ok(textOf(entry).length > 0);
 });
+
+test("a lease that only two of three servers have granted outlasts the loss of one of them", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const servers = await start(cleanup, 3);
+  const [leases] = (await Replicas.start(cleanup, servers, 1, { leaseMs: 3000 })).all as [Leases];
+  const third = leases.quorum.servers[2] as LockServer;
+  await until(async () => leases.quorum.servers.every(({ isVoting }) => isVoting));
+  const hold = await leases.acquire(wish([subtreeTarget("a" as never)]));
+  const termEndMs = performance.now() + 3000;
+  await third.ask("release", hold.id, "ends", "[]");
+  await servers[0]?.kill();
+  await until(async () => performance.now() > termEndMs);
+  hold.assertHeld();
+  hold.release();
+});
