@@ -39,13 +39,7 @@ exceptions:
     fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers]
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, python, java, rust]
-    fields:
-      [
-        WriteFilesRequest,
-        AdoptFileRequest,
-        RebuildIndexRequest,
-        CheckExcludesRequest,
-      ]
+    fields: [WriteFilesRequest, AdoptFileRequest, RebuildIndexRequest, CheckExcludesRequest]
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, java, rust]
     fields: [GetWaitGraphRequest, WatchLocksRequest]

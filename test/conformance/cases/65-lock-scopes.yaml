@@ -178,7 +178,11 @@
 - name: lock-default-owner
   shows: the holder of a lock is named by program, host and pid
   steps:
-    - { do: acquire, with: { targets: [{ path: a }] }, expect: { lock: { owner: { name: { $matches: '^[^/]+@.+:\d+$' } } } } }
+    - {
+        do: acquire,
+        with: { targets: [{ path: a }] },
+        expect: { lock: { owner: { name: { $matches: '^[^/]+@.+:\d+$' } } } },
+      }
   plants:
     - { on: AcquireLock, set: { lock.owner: {} } }
 
