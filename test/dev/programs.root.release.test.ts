@@ -9,11 +9,17 @@ const example = (words: string): string => codeOf("docs/programs.md", words);
 const commandOf = (file: string): string => /run it with `(.*)`/.exec(example(` ${file}:`))![1]!;
 
 const ORDERS_TEST = `package main
-import ("testing"; "github.com/safefile/safefile/clients/go/safefiletest")
+import ("errors"; "testing"; "github.com/safefile/safefile/clients/go/safefiletest")
 func TestOrders(t *testing.T) {
   client := safefiletest.Start(t, safefiletest.Options{}).Client
   for _, step := range [][2]string{{"1", "created"}, {"1", "created"}, {"2", "name taken"}} {
     if got, err := createOrder(t.Context(), client, "a", []byte("x"), step[0]); got != step[1] { t.Fatal(got, err) }
+  }
+  ctx := t.Context()
+  _, err := count(ctx, client, "visits")
+  if err := errors.Join(err, save(ctx, client, "good"), archive(ctx, client), restore(ctx, client, "good")); err != nil { t.Fatal(err) }
+  for _, path := range []string{"counts/visits", "archive/visits"} {
+    if data, _, err := client.Read(ctx, path); string(data) != "1" { t.Fatal(path, data, err) }
   }
 }`;
 

@@ -44,9 +44,10 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
     awaited = awaitedIncarnation;
   };
   const options = { lifetimeMs: expires && expires * 1_000, exclude, skipCapture: !capture, requestId, lockId };
-  const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica } = await client.snapshots
-    .create(volumePath(typed), name, { ...options, onProgress, signal })
-    .finally(() => bar?.stop());
+  const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } =
+    await client.snapshots
+      .create(volumePath(typed), name, { ...options, onProgress, signal })
+      .finally(() => bar?.stop());
   noteStored(context, snapshot.exclude, exclude);
   const [entriesSeen, entriesRecorded] = [Number(progress?.entriesSeen ?? 0), Number(progress?.entriesRecorded ?? 0)];
   const bytesRecorded = Number(progress?.bytesRecorded ?? 0);
@@ -57,9 +58,11 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
       ...{ ...documentOf(snapshot), replayed, entriesSeen, entriesRecorded, bytesRecorded },
       leftOut: leftOut.map(({ path, problem }) => ({ path, problem })),
       ...(unsteadyPaths.length > 0 && { unsteadyPaths }),
+      ...(warnings.length > 0 && { warnings }),
       ...(limitedByOlderReplica && { limitedByOlderReplica }),
     },
     ...leftOut.map(({ path, problem }) => `left out: ${shownName(path)} ${problem}`),
+    ...warnings,
     ...unsteadyLines(unsteadyPaths, snapshot.unsteadyCount),
     `${replayed ? "an earlier call made" : "made"} the snapshot ${name} of ${treeOf(snapshot)}${expiry}${capture && !replayed ? captured : ""}`,
   );

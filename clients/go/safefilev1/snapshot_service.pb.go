@@ -510,8 +510,10 @@ type CreateSnapshotResponse struct {
 	UnsteadyPaths []string `protobuf:"bytes,40,rep,name=unsteady_paths,json=unsteadyPaths,proto3" json:"unsteady_paths,omitempty"`
 	// In the last event: as in CaptureProgress.
 	LimitedByOlderReplica bool `protobuf:"varint,41,opt,name=limited_by_older_replica,json=limitedByOlderReplica,proto3" json:"limited_by_older_replica,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
+	Warnings      []string `protobuf:"bytes,42,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateSnapshotResponse) Reset() {
@@ -584,6 +586,13 @@ func (x *CreateSnapshotResponse) GetLimitedByOlderReplica() bool {
 		return x.LimitedByOlderReplica
 	}
 	return false
+}
+
+func (x *CreateSnapshotResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Names a snapshot.
@@ -1068,14 +1077,15 @@ const file_safefile_v1_snapshot_service_proto_rawDesc = "" +
 	"\x13awaited_incarnation\x18\x05 \x01(\tR\x12awaitedIncarnation\"?\n" +
 	"\x0fSnapshotLeftOut\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
-	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xbb\x02\n" +
+	"\aproblem\x18\x02 \x01(\tR\aproblem\"\xd7\x02\n" +
 	"\x16CreateSnapshotResponse\x129\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1d.safefile.v1.SnapshotProgressR\bprogress\x121\n" +
 	"\bsnapshot\x18\x02 \x01(\v2\x15.safefile.v1.SnapshotR\bsnapshot\x127\n" +
 	"\bleft_out\x18\x03 \x03(\v2\x1c.safefile.v1.SnapshotLeftOutR\aleftOut\x12\x1a\n" +
 	"\breplayed\x18\x04 \x01(\bR\breplayed\x12%\n" +
 	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x127\n" +
-	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\"@\n" +
+	"\x18limited_by_older_replica\x18) \x01(\bR\x15limitedByOlderReplica\x12\x1a\n" +
+	"\bwarnings\x18* \x03(\tR\bwarnings\"@\n" +
 	"\x12GetSnapshotRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"H\n" +

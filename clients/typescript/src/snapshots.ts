@@ -31,7 +31,7 @@ export interface SnapshotOptions extends Pick<CallOptions, "signal" | "volume"> 
 
 export type SnapshotMade = Pick<
   CreateSnapshotResponse,
-  "progress" | "leftOut" | "replayed" | "unsteadyPaths" | "limitedByOlderReplica"
+  "progress" | "leftOut" | "replayed" | "unsteadyPaths" | "limitedByOlderReplica" | "warnings"
 > & {
   readonly snapshot: Snapshot;
 };
@@ -79,8 +79,8 @@ export class Snapshots {
     let last: CreateSnapshotResponse | undefined;
     for await (last of follow(this.#channel, followed, signal))
       if (last.progress && !last.snapshot) await onProgress?.(last.progress);
-    const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica } = present(last);
-    return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica };
+    const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } = present(last);
+    return { snapshot: present(snapshot), progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings };
   }
 
   /** Fails with BACKUP_VERSION when there is none of that name. */

@@ -15,6 +15,7 @@ import { suspectsFor, toSnapshot } from "./messages.js";
 import { SnapshotRun } from "./snapshot-run.js";
 
 const PROGRESS_MS = 1_000;
+const ONLY_THE_LINK = "This path is a symbolic link. The snapshot has only the link: make one of its target, too.";
 const LIFETIME_MS_MIN = 1_000;
 const LIFETIME_MS_MAX = 36_525 * 86_400_000;
 
@@ -34,6 +35,8 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     if (earlier) return yield { snapshot: await shown(earlier), replayed: true };
     await dependencies.clientLocks.assertLasts({ underLock, identity: wish.identity }, wish.path);
     await admitNames(history, [wish.path], context.signal);
+    const live = wish.path === "" ? undefined : await mutations.files.peekAnyway(wish.path).catch(() => undefined);
+    const warnings = live?.type === "symlink" && context.rights.mayRead(wish.path) ? [ONLY_THE_LINK] : [];
     const run = new SnapshotRun(dependencies, wish, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();
@@ -47,7 +50,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
       }
       const snapshot = await making;
       const marks = { unsteadyPaths: run.summary?.unsteady.first, limitedByOlderReplica: run.summary?.isLimited };
-      yield { progress, snapshot: await shown(snapshot), leftOut, ...marks };
+      yield { progress, snapshot: await shown(snapshot), leftOut, ...marks, warnings };
     } finally {
       stop.abort(new DrainingError());
     }

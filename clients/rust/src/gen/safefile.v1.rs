@@ -5823,6 +5823,9 @@ pub struct CreateSnapshotResponse {
     /// In the last event: as in CaptureProgress.
     #[prost(bool, tag="41")]
     pub limited_by_older_replica: bool,
+    /// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
+    #[prost(string, repeated, tag="42")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Names a snapshot.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
