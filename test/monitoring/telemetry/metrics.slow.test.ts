@@ -65,7 +65,9 @@ before(async () => {
 after(() => cleanup.end());
 
 test("both exports have the documented metrics and no others, with the counts of the workload", async () => {
-  const rows = textOf("docs/monitoring.md").match(/^\| `(safefile|rpc|process|nodejs)\.[^|]*/gm)!;
+  const rows = textOf("docs/monitoring.md")
+    .replace(/^## Traces.*?(?=^## |(?!.))/ms, "")
+    .match(/^\| `(safefile|rpc|process|nodejs)\.[^|]*/gm)!;
   const documented = new Set(rows.join().match(/[\w.]+/g));
   await eventually(async () => {
     const body = JSON.parse(sink.bodies().findLast((each) => each.includes("resourceMetrics"))!);
@@ -88,7 +90,7 @@ test("both exports have the documented metrics and no others, with the counts of
   });
 });
 
-test("I15: no path, content, label, request id or key of Redis is in metrics, traces or the report's files", async () => {
+test("I15: no path, content, label or key of Redis is in metrics, traces or the report's files, and a request id only in spans", async () => {
   await sink.waitFor((spans) => spans.some(({ name }) => name.endsWith("/StatFile")));
   const directory = path.join(world.volume, ".safefile/reports");
   const pages = await eventually(async () => {
@@ -99,7 +101,9 @@ test("I15: no path, content, label, request id or key of Redis is in metrics, tr
     return texts;
   });
   const encoded = [Buffer.from("canary").toString("hex"), btoa("canary")];
-  for (const text of [await scrape(), ...sink.bodies(), ...pages])
+  const REQUEST_ID = /"key":"safefile\.request\.id","value":\{[^}]*\}/g;
+  const bodies = sink.bodies().map((body) => (body.includes("resourceSpans") ? body.replace(REQUEST_ID, "") : body));
+  for (const text of [await scrape(), ...bodies, ...pages])
     for (const secret of ["canary", ...encoded, "safefile:{", world.volume]) assert(!text.includes(secret), secret);
 });
 
