@@ -13,7 +13,7 @@ const OUTAGE_MS = 12_000;
 export async function recordFailover(cleanup: Cleanup, recording: Recording) {
   const site = await Site.start(cleanup, RETIRING, true);
   const clients = THREE.map((first) => site.connect(first));
-  return await recordAt(cleanup, recording, { volume: site.volume, clients }, async (done) => {
+  return await recordAt(cleanup, { ...recording, allowsGaps: true }, { volume: site.volume, clients }, async (done) => {
     const happened = [];
     for (const { name, happen } of EVENTS) {
       if (done.aborted) break;

@@ -21,6 +21,7 @@ export interface Recording {
   /** Where the two replicas run, and other settings of theirs. */
   readonly places?: readonly Place[];
   readonly config?: Readonly<Record<string, unknown>>;
+  readonly allowsGaps?: boolean;
   /** What happens in turn instead of kills alone. */
   readonly mishaps?: readonly Mishap[];
 }
@@ -69,7 +70,7 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
 /** Records the callers of `site` for as long as `disturb` takes. */
 export async function recordAt(
   cleanup: Cleanup,
-  { callers, paths }: Recording,
+  { callers, paths, allowsGaps }: Recording,
   site: Pick<Cluster, "volume" | "clients">,
   disturb: (done: AbortSignal) => Promise<Happened[]>,
 ): Promise<Omit<Recorded, "cluster">> {
@@ -81,7 +82,7 @@ export async function recordAt(
     end.abort();
   });
 
-  const watched = new Watched(clients);
+  const watched = new Watched(clients, allowsGaps);
   const begun = Promise.withResolvers<void>();
   const watching = watched.run(end.signal, begun.resolve);
   watching.catch(begun.reject);

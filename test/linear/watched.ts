@@ -8,11 +8,15 @@ const LATE_MS_MAX = 30_000 * Number(process.env.SLOWNESS || 1);
 
 /** Watches all changes while replicas are killed, and compares the events with the history of each path. */
 export class Watched {
-  private readonly told = new Map<string, string[]>();
+  private readonly told = new Map<string, { readonly name: string; readonly gapsBefore: number }[]>();
   /** How often the service said that changes may have been missed. */
   gaps = 0;
 
-  constructor(private readonly clients: () => readonly SafefileClient[]) {}
+  constructor(
+    private readonly clients: () => readonly SafefileClient[],
+    /** Whether revisions may be missing where the service has reported a gap, as it does when the index moves. */
+    private readonly allowsGaps = false,
+  ) {}
 
   /** Calls `begun` when every later change will be reported. */
   async run(until: AbortSignal, begun: () => void): Promise<void> {
@@ -37,7 +41,7 @@ export class Watched {
 
   private add(revision: Revision): void {
     const { path } = revision;
-    this.told.set(path, [...(this.told.get(path) ?? []), named(revision)]);
+    this.told.set(path, [...(this.told.get(path) ?? []), { name: named(revision), gapsBefore: this.gaps }]);
   }
 
   /** Where the events of a path and its history differ, one line for each path. */
@@ -48,14 +52,23 @@ export class Watched {
       const history: string[] = [];
       for await (const revision of client.revisions(path)) history.unshift(named(revision));
       const untilMs = performance.now() + LATE_MS_MAX;
-      while (this.told.get(path)?.at(-1) !== history.at(-1) && performance.now() < untilMs) await sleep(PAUSE_MS);
-      const told = this.told.get(path) ?? [];
-      const differs = history.findIndex((each, at) => each !== told[at]);
-      if (differs >= 0) problems.push(`${path}: a watcher was told ${told[differs]}, and it is ${history[differs]}`);
-      else if (told.length > history.length)
-        problems.push(`${path}: a watcher was told ${told[history.length]} as well`);
+      while (this.told.get(path)?.at(-1)?.name !== history.at(-1) && performance.now() < untilMs) await sleep(PAUSE_MS);
+      const problem = this.firstDifference(path, history);
+      if (problem) problems.push(`${path}: a watcher was ${problem}`);
     }
     return problems;
+  }
+
+  private firstDifference(path: string, history: readonly string[]): string | undefined {
+    let next = 0;
+    let gaps = 0;
+    for (const { name, gapsBefore } of this.told.get(path) ?? []) {
+      if (this.allowsGaps && gapsBefore > gaps) next = Math.max(next, history.indexOf(name));
+      if (name !== history[next]) return `told ${name}, and it is ${history[next]}`;
+      next += 1;
+      gaps = gapsBefore;
+    }
+    return next < history.length ? `not told ${history[next]}` : undefined;
   }
 }
 

@@ -66,7 +66,7 @@ after(() => cleanup.end());
 
 test("both exports have the documented metrics and no others, with the counts of the workload", async () => {
   const rows = textOf("docs/monitoring.md")
-    .replace(/^## Traces.*?(?=^## |(?!.))/ms, "")
+    .replace(/^## (Traces|Health checks).*?(?=^## |(?!.))/gms, "")
     .match(/^\| `(safefile|rpc|process|nodejs)\.[^|]*/gm)!;
   const documented = new Set(rows.join().match(/[\w.]+/g));
   await eventually(async () => {
