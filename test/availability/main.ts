@@ -1,6 +1,6 @@
 /**
  * `make availability`: programs with default settings work at three replicas and three Redis servers, while one part
- * after the other fails. It prints what they notice, and fails if that is more than the manual promises.
+ * after the other fails. It prints what they notice, and fails if that is more than events.ts allows.
  *
  * - EVENTS: a pattern for the names of the events. LANGUAGES: a list with commas.
  * - REVISIONS (100000): how many the volume gets, each with a request id, before Redis servers fail.
