@@ -32,7 +32,7 @@ interface Found {
   readonly paths: Map<FilePath, number>;
   /** Up to where each journal was read. */
   readonly read: Map<IncarnationId, Mark>;
-  /** Spares the walk along a chain a second read of each record, which would double the pause of changes. */
+  /** Spares the walk along a chain a second read of each record, while changes wait for the rebuild. */
   readonly scanned: Cache<OperationId, IndexedRecord>;
   records: number;
   revisions: number;
