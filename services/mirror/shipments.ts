@@ -1,6 +1,7 @@
 import type { Current } from "../history/manifest/manifests.js";
 import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
+import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
 import { allows } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
@@ -11,7 +12,7 @@ import type { State } from "./state.js";
 const SCHEDULES = "captures/schedules";
 
 /** A state that the volume has had, on its way to the mirror. */
-export type Shipment = Pick<State, "manifestName" | "manifest" | "schedules" | "timeMs" | "endMs">;
+export type Shipment = Pick<State, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
 
 /** Brings about manifests that have all changes before one instant, and none after it. */
 export class Shipments {
@@ -49,17 +50,23 @@ export class Shipments {
   }
 
   private async shipmentOf({ name, manifest: current }: Current, timeMs: number): Promise<Shipment> {
-    const { volume } = this.parts;
-    const schedules = [];
-    for (const leaf of ((await volume.list(volume.control(SCHEDULES))) ?? []).sort()) {
-      if (!/^[0-9a-f]{64}$/.test(leaf)) continue;
-      const place = `${SCHEDULES}/${leaf}`;
-      const bytes = await readWhole(volume, volume.control(place));
-      if (bytes) schedules.push({ place, text: bytes.toString() });
-    }
+    const schedules = await this.filesIn(SCHEDULES, /^[0-9a-f]{64}$/);
+    const suspects = await this.filesIn("incidents", SUSPECTS_NAME);
     const captures = capturedUntil(current.captures, timeMs);
     const manifest = { ...current, ...(captures && { captures }) };
-    return { manifestName: name, manifest, schedules, timeMs, endMs: Math.max(timeMs, Date.now()) };
+    return { manifestName: name, manifest, schedules, suspects, timeMs, endMs: Math.max(timeMs, Date.now()) };
+  }
+
+  private async filesIn(directory: string, names: RegExp): Promise<State["schedules"]> {
+    const { volume } = this.parts;
+    const files = [];
+    for (const leaf of ((await volume.list(volume.control(directory))) ?? []).sort()) {
+      if (!names.test(leaf)) continue;
+      const place = `${directory}/${leaf}`;
+      const bytes = await readWhole(volume, volume.control(place));
+      if (bytes) files.push({ place, text: bytes.toString() });
+    }
+    return files;
   }
 
   /** A state's time lets those before it expire. So a clock that is behind the volume's must not date it. */

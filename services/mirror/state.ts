@@ -42,6 +42,8 @@ export interface State extends StateName {
   readonly objects: readonly LooseObject[];
   /** The files of the schedules of captures. `place` is a name below `.safefile/`. */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
+  /** Likewise the marks of closed alarms. Version 0.4.0 neither writes nor reads them. */
+  readonly suspects?: State["schedules"] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];
 }
@@ -91,7 +93,8 @@ export const filesOf = ({ manifest, objects }: Pick<State, "manifest" | "objects
 ];
 
 /** Two states with the same essence rebuild to the same volume. Barriers, holds and marks come and go on an idle one. */
-export function essenceOf({ manifest, schedules }: Pick<State, "manifest" | "schedules">): string {
+export function essenceOf(state: Pick<State, "manifest" | "schedules" | "suspects">): string {
+  const { manifest, schedules, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
   // A capture that finds nothing only moves `lastMs`.
@@ -100,7 +103,7 @@ export function essenceOf({ manifest, schedules }: Pick<State, "manifest" | "sch
     .sort((left, right) => left.states[0]!.endMs - right.states[0]!.endMs);
   // Through the codec, which orders the fields as a manifest that was read has them.
   const kept = decodeManifest("", encodeManifest("", { ...EMPTY, policies, pins, snapshots, captures }));
-  return hash("sha256", JSON.stringify([files, kept, schedules]));
+  return hash("sha256", JSON.stringify([files, kept, schedules, suspects]));
 }
 
 const plainName = z.string().regex(/^[0-9A-Z][0-9A-Zx.]*$/);
@@ -109,16 +112,18 @@ const Stored = z.object({
   manifest: z.string(),
   objects: z.array(z.object({ pack: plainName, name: plainName, sizeBytes: z.number(), sha256: z.string() })),
   schedules: z.array(z.object({ place: z.string().regex(/^captures\/schedules\/[0-9a-f]{64}$/), text: z.string() })),
+  suspects: z.array(z.object({ place: z.string().regex(/^incidents\/suspects[\w.-]+$/), text: z.string() })).optional(),
   lost: z.array(z.string()),
 });
 
 /** JSON. `format` and `manifest` have the texts of those files on the volume. */
-export function encodeState({ format, manifestName, manifest, objects, schedules, lost }: State): Buffer {
+export function encodeState({ format, manifestName, manifest, objects, schedules, suspects, lost }: State): Buffer {
   const stored = {
     format: JSON.stringify(format),
     manifest: encodeManifest(manifestName, manifest).toString(),
     objects: objects.map((object) => ({ ...object, sha256: Buffer.from(object.sha256).toString("hex") })),
     schedules,
+    suspects,
     lost,
   };
   return Buffer.from(JSON.stringify(stored));

@@ -9,7 +9,7 @@ import { shellWord } from "../../model/shell-word.js";
 import type { Finding, Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
-import type { Suspects } from "../../monitoring/incidents/ledger.js";
+import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { precautionsOf } from "./precautions.js";
@@ -31,7 +31,7 @@ export class Alarms {
 
   constructor(
     private readonly history: Pick<History, "snapshotting" | "snapshots" | "captures" | "manifests">,
-    private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end">,
+    private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end" | "open" | "close">,
     /** Called at the replica that has recorded the incident. */
     private readonly onOpened: (incident: string, message: string) => void,
   ) {}
@@ -101,8 +101,16 @@ export class Alarms {
   /** For each alarm, open or closed, the snapshots that may hold its damage. */
   async suspects(): Promise<Suspects[]> {
     // In this order, an alarm that is closed meanwhile is in at least one of the two.
-    const open = suspectsIn(await this.history.snapshots());
-    return [...open, ...(await this.incidents.ledger.suspects()).values()];
+    const all = await this.history.snapshots();
+    const stored = [...(await this.incidents.ledger.suspects())].map(([name, text]) => decodeSuspects(name, text, all));
+    const damaged = stored.find(({ isDamaged, snapshots }) => isDamaged && snapshots.length > 0);
+    if (damaged) {
+      const message =
+        `The file .safefile/incidents/suspects.${damaged.incident}.* is damaged, so all snapshots from the time of ` +
+        "that alarm count as suspect. Delete those that hold its damage, then remove the file.";
+      this.incidents.open("suspects", { kind: "CORRUPTION", message });
+    } else this.incidents.close("suspects");
+    return [...suspectsIn(all), ...stored];
   }
 
   /** Stores the marks of an open alarm, and removes those whose snapshots are all gone. */
@@ -112,8 +120,10 @@ export class Alarms {
     const all = await this.history.snapshots();
     const own = suspectsIn(all).find(({ incident }) => incident === id);
     if (own?.snapshots.length) await ledger.addSuspects(own);
-    for (const [name, { snapshots }] of stored)
+    for (const [name, text] of stored) {
+      const { snapshots } = decodeSuspects(name, text, all);
       if (!all.some((each) => snapshots.includes(each.id))) await ledger.removeSuspects(name);
+    }
   }
 
   /** Lets the good state go. It can be repeated. */

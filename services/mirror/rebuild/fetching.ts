@@ -84,11 +84,11 @@ export class Fetching {
     return [...losses, ...tables.map(({ what }) => `the list of some live files: ${what}. ${unnamed}`)];
   }
 
-  /** Replaces the schedules of captures. */
-  async schedules(schedules: State["schedules"]): Promise<void> {
+  /** Replaces a directory of the store by the small files that a state has for it. */
+  async replace(directory: "captures" | "incidents", files: State["schedules"]): Promise<void> {
     const { volume } = this.workplace;
-    await removeTree(volume, "captures");
-    for (const { place, text } of schedules) {
+    await removeTree(volume, directory);
+    for (const { place, text } of files) {
       await this.makeParents(place);
       await volume.createWith(volume.control(place), text, false);
     }

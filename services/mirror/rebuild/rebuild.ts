@@ -138,7 +138,8 @@ class Rebuild {
     await installManifest(volume, firstManifest(state.manifest, newestFloor));
     const losses = await fetching.state(state);
     // A capture would record all other trees as deleted.
-    await fetching.schedules(this.tree === "" ? state.schedules : []);
+    await fetching.replace("captures", this.tree === "" ? state.schedules : []);
+    await fetching.replace("incidents", state.suspects ?? []);
     await volume.syncAll();
     const schedules = state.schedules.length;
     return { options, timeMs: state.timeMs, schedules, losses: loss ? [loss, ...losses] : losses, written: {} };

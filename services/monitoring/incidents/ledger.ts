@@ -1,9 +1,10 @@
 import { ulid } from "ulid";
-import { z } from "zod";
 import { SingleFlight } from "../../model/serial.js";
 import { linkOnce } from "../../volume/repeats.js";
+import { readWhole } from "../../volume/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { Incident } from "./incident.js";
+import { encodeSuspects, SUSPECTS_NAME, type Suspects } from "./suspects.js";
 
 /** An incident with the times of its files, which come from the volume's clock and so compare between replicas. */
 export interface LedgerEntry {
@@ -21,12 +22,6 @@ const DRAFT = "draft.";
 const DRAFT_MS_MAX = 3_600_000;
 /** The share of `incidentsMax` that stays when old incidents are removed, so that not every new one removes another. */
 export const KEPT_PART = 0.9;
-
-const SUSPECTS = "suspects.";
-
-/** The snapshots, by id, that may hold the damage of the alarm `incident` in `tree`. */
-const Suspects = z.object({ incident: z.string(), tree: z.string(), snapshots: z.array(z.number()) });
-export type Suspects = z.infer<typeof Suspects>;
 
 interface Leaf {
   readonly text: string;
@@ -65,19 +60,16 @@ export class Ledger {
 
   /** Stores marks durably. They are not in the manifest, because version 0.4.0 refuses one with a new field. */
   async addSuspects(suspects: Suspects): Promise<void> {
-    await this.create(`${SUSPECTS}${ulid()}`, JSON.stringify(suspects));
+    const { name, text } = encodeSuspects(suspects);
+    await this.create(name, text);
   }
 
-  /** The stored marks, by the names of their files. They stay when their incident is pruned. */
-  async suspects(): Promise<Map<string, Suspects>> {
-    const found = new Map<string, Suspects>();
+  /** The files of the stored marks, by their names. They stay when their incident is pruned. */
+  async suspects(): Promise<Map<string, string>> {
+    const found = new Map<string, string>();
     for (const name of (await this.volume.list(this.volume.control(DIRECTORY))) ?? []) {
-      const leaf = name.startsWith(SUSPECTS) && ID.test(name.slice(SUSPECTS.length)) && (await this.leaf(name));
-      try {
-        if (leaf) found.set(name, Suspects.parse(JSON.parse(leaf.text)));
-      } catch {
-        // A damaged file must not keep snapshots from being listed and restored.
-      }
+      const bytes = SUSPECTS_NAME.test(name) && (await readWhole(this.volume, this.name(name)));
+      if (bytes) found.set(name, bytes.toString());
     }
     return found;
   }
