@@ -1,2 +1,90 @@
-/** The client library sends local trees by the same rules. */
-export * from "@safefile/client/internal/paths/path-problem";
+import { bytesOfSpelling, firstRefusedIn, hasEscapes, NAME_BYTES_MAX, spelled } from "./spelling.js";
+
+/** Of the spelling. Leaves room for the root's own path below PATH_MAX (4,096). */
+const PATH_BYTES_MAX = 2048;
+const DEPTH_MAX = 64;
+
+/** The store of this volume or of one within it, and the names that NFS gives to deleted files that are open. */
+const RESERVED = /^(\.safefile|\.nfs[0-9a-f]{4,})$/i;
+/** File systems keep these at their top. Further down they are ordinary names, since no path crosses a mount. */
+const RESERVED_IN_ROOT = /^(\.glusterfs|lost\+found)$/;
+/** Filers, GPFS and snapper show their snapshots under these. Only the volume can tell those from plain directories. */
+const SNAPSHOTS = /(^|\/)\.snapshots?($|\/)/;
+/** What versions up to 0.3.0 refused in any directory. */
+const ONCE_RESERVED = /(^|\/)(\.safefile|\.nfs|\.Trash|(\.glusterfs|\.snapshots?|lost\+found)($|\/))/i;
+
+export const hasSnapshotsName = (path: string): boolean => SNAPSHOTS.test(path);
+
+/** Whether Safefile or a file system may own an entry of this name. */
+export const isReserved = (name: string): boolean =>
+  RESERVED.test(name) || RESERVED_IN_ROOT.test(name) || SNAPSHOTS.test(name);
+
+/** Whether a valid path may be stored only with the feature `exact-trees`: an older replica would refuse or misread it. */
+export const needsExactTrees = (path: string): boolean => hasEscapes(path) || ONCE_RESERVED.test(path);
+
+/** Most paths match this. A short one that does is always valid, which saves the separate checks below. */
+const PLAIN = /^[\w-][\w.-]*(?:\/[\w-][\w.-]*){0,63}$/;
+
+/** Says what is wrong with a path; undefined for a valid one. Each file has exactly one valid spelling (I13). */
+export function problemOfPath(path: string): string | undefined {
+  if (path.length <= NAME_BYTES_MAX && PLAIN.test(path)) return undefined;
+  if (path === "") return "is empty";
+  if (path.startsWith("/")) return "is absolute; give it relative to the volume's root";
+  // Before all that reads it: to normalize a million combining marks takes minutes.
+  if (path.length > PATH_BYTES_MAX) return `is longer than ${PATH_BYTES_MAX} bytes`;
+  const at = firstRefusedIn(hasEscapes(path) ? path.split("/").map(withoutMarks).join("/") : path);
+  if (at >= 0) return `has ${kindOf(codeAt(path, at))} ${unicodeOf(codeAt(path, at))} at position ${placeOf(path, at)}`;
+  if (path.normalize("NFC") !== path) return `is not in Unicode normal form NFC: ${otherSpellingIn(path)}`;
+  if (Buffer.byteLength(path) > PATH_BYTES_MAX) return `is longer than ${PATH_BYTES_MAX} bytes`;
+  const parts = path.split("/");
+  if (parts.length > DEPTH_MAX) return `is deeper than ${DEPTH_MAX} directories`;
+  for (const [depth, part] of parts.entries()) {
+    if (part === "") return "has an empty component (// or a / at the end)";
+    if (part === "." || part === "..") return `has a component ${part}`;
+    if (RESERVED.test(part) || (depth === 0 && RESERVED_IN_ROOT.test(part)))
+      return `has the reserved component ${part}`;
+    if (Buffer.byteLength(part) > NAME_BYTES_MAX && bytesOfSpelling(part).length > NAME_BYTES_MAX)
+      return `has a component over ${NAME_BYTES_MAX} bytes`;
+  }
+  return undefined;
+}
+
+/** The path of the file that has the bytes of a refused `text`; undefined when there can be none. */
+export function spellingOf(text: string): string | undefined {
+  if (text.length > PATH_BYTES_MAX || hasEscapes(text)) return undefined;
+  const path = spelled(text);
+  return problemOfPath(path) ? undefined : path;
+}
+
+/** Hides the marks of a name that is the one spelling of its bytes. Any other mark is left, and refused. */
+const withoutMarks = (name: string): string =>
+  hasEscapes(name) && spelled(bytesOfSpelling(name)) === name ? name.replaceAll("\ufffd", "-") : name;
+
+const codeAt = (text: string, at: number): number => text.codePointAt(at) ?? 0;
+const unicodeOf = (code: number): string => `U+${code.toString(16).toUpperCase().padStart(4, "0")}`;
+/** The position as people count it: in characters, from 1. */
+const placeOf = (text: string, at: number): number => [...text.slice(0, at)].length + 1;
+
+function kindOf(code: number): string {
+  if (code < 0x20 || (code >= 0x7f && code < 0xa0)) return "the control character";
+  return code === 0xfffd || (code >= 0xd800 && code < 0xe000) ? "the invalid character" : "the invisible character";
+}
+
+const characters = new Intl.Segmenter("en", { granularity: "grapheme" });
+
+/** How many codes a message shows: one letter may carry hundreds of combining marks. */
+const CODES_MAX = 4;
+
+function codesOf(text: string): string {
+  const codes = [...text].map((each) => unicodeOf(codeAt(each, 0)));
+  return codes.length > CODES_MAX ? `${codes.slice(0, CODES_MAX).join(" ")}...` : codes.join(" ");
+}
+
+/** Names the first character that NFC would write differently, and how. */
+function otherSpellingIn(path: string): string {
+  for (const { segment, index } of characters.segment(path)) {
+    const nfc = segment.normalize("NFC");
+    if (nfc !== segment) return `${codesOf(segment)} at position ${placeOf(path, index)} should be ${codesOf(nfc)}`;
+  }
+  return "normalize it before you send it";
+}

@@ -1,5 +1,5 @@
 /** `safefile deploy` keeps the files of `PATH` in `PATH.releases/N`, and makes `PATH` a link to one of those. */
-export * from "@safefile/client/internal/paths/release-link";
+export * from "./release-link.js";
 
 const RELEASE = /^(.*?[^/])\.releases(?:(\/[1-9]\d*)(\/.*)?)?$/s;
 
