@@ -52,7 +52,7 @@ test("the first start, status, log and a dry run say that nothing is protected, 
   await assert.rejects(client.revisions("gone").next(), /no history either.*safefile capture/);
   await assert.rejects(client.startRestore("gone", { asOf: new Date() }), /no history either.*safefile capture/);
   const dry = await run(0, "capture", "--dry-run", "--exclude", "tmp");
-  assert.match(dry, /would capture the volume: 9 unprotected.*\nthat takes up to .* of space; .* is free\n$/);
+  assert.match(dry, /would capture the volume: 9 unprotected.*\nthat takes up to .* of space; a capture may use .*\n$/);
   assert.equal(await hasRevisions("docs/a.txt"), false);
   assert.deepEqual(await collect(client.captures.list()), []);
   for (const command of ["status", "capture"]) assert.match(await run(3, command, "mistyped"), /mistyped/);
@@ -62,7 +62,7 @@ test("the first start, status, log and a dry run say that nothing is protected, 
 test("a capture says how much room it may need, protects all but a pipe, and is not repeated by its id", async () => {
   const args = ["capture", "--exclude", "tmp", "--request-id", "first", "--label", "by=test"];
   const told = await run(0, ...args);
-  assert.match(told, /^at most \d+ entries to capture, in up to .* of space; .* is free\nskipped +www\/pipe /);
+  assert.match(told, /^at most \d+ entries to capture, in up to .* of space; a capture may use .*\nskipped +www\/pipe /);
   assert.match(told, /^captured the volume: 9 new, 0 changed, 0 deleted, 1 skipped; 10 entries examined$/m);
   assert.match(await run(0, "status", "--check", "--exclude", "tmp"), /the volume is protected: 9 entries/);
   assert.equal(await hasRevisions("tmp/x"), false);

@@ -19,6 +19,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
   overwrite_policy: ["--overwrite"],
   labels: ["--label"],
   anchors: ["--anchor"],
+  lock_wait: ["--wait"],
   lifetime: ["--expires"],
   interval: ["--every"],
   context_lines: ["--unified"],
@@ -34,8 +35,14 @@ function wordFor(field: string, { options, registeredArguments }: Command): stri
   return found && (found.startsWith("--") ? found : `The ${found}`);
 }
 
-/** The message of a refused field in the words of the command line. Undefined for any other error. */
+/** The message that names a field, in the words of the command line. Undefined for any other error. */
 export function inCommandWords({ reason, metadata }: SafefileError, command: Command): string | undefined {
+  if (reason === "LOCK_TIMEOUT" && metadata.waited_ms !== undefined) {
+    const { path, waited_ms: waitedMs, holder } = metadata;
+    const flag = wordFor("lock_wait", command);
+    const cause = `${path || "."} was busy for ${waitedMs} ms${holder ? `: ${holder} has it` : ""}.`;
+    return `${cause} Nothing was changed; try again${flag ? `, or give a longer ${flag}` : ""}.`;
+  }
   const { field, problem, spelling } = metadata;
   if (!field || !problem) return undefined;
   const word = wordFor(field, command);

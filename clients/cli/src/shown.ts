@@ -91,7 +91,8 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
-    identity: revision.identity,
+    // Version 0.3.0 has released this field with the caller of a capture, too.
+    identity: revision.identity || revision.capturedBy,
     ...(revision.outside && { outside: true }),
     ...(revision.capturedBy && { capturedBy: revision.capturedBy }),
     labels: revision.labels,

@@ -25,7 +25,7 @@ export function CaptureDialog({ path, room, onStarted, onClose }: CaptureDialogP
     <Dialog title={`Capture ${visible(path) || "the whole volume"}?`} verb="Capture" action={action} onClose={onClose}>
       <p class="muted">
         Each entry that differs from its history gets a revision. No live file changes.
-        {room && ` It needs up to ${bytes(room.neededBytes)}, and ${bytes(room.freeBytes)} is free.`} Afterwards,
+        {room && ` It needs up to ${bytes(room.neededBytes)}, and may use ${bytes(room.freeBytes)}.`} Afterwards,
         replicas of older versions cannot serve this volume.
       </p>
       <label>

@@ -96,6 +96,7 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
     "request_id",
     "plan_id",
     "lock_id",
+    "fencing_lock_ids",
     sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",
   ];
   const extra = StartRestoreRequestSchema.fields.find(

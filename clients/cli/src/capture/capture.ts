@@ -47,9 +47,13 @@ export async function watchCapture(context: CommandContext, captureId: string): 
   await noteAlarms(context, ended.request?.path ?? "");
   const { state, incompleteError } = ended.progress ?? {};
   if (!incompleteError && state === CaptureState.SUCCEEDED) return;
-  // A replica up to version 0.4.0 gives only the state.
-  const what = incompleteError?.message ?? `The capture is not complete. ${ended.error?.message ?? ""}`.trim();
   const rest = `${output.proposal`status ${ended.request?.path ?? ""}`} lists the rest.`;
+  if (state === CaptureState.FAILED) {
+    const details = [ended.error?.message ?? ""];
+    throw new CliError(`The capture could not go on. What was captured stays; ${rest}`, EXIT.failed, { details });
+  }
+  // A replica up to version 0.4.0 gives only the state.
+  const what = incompleteError?.message ?? "The capture is not complete.";
   throw new CliError(`${what} ${rest}`, state === CaptureState.PARTIALLY_FAILED ? EXIT.partial : EXIT.failed);
 }
 

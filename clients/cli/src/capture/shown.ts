@@ -14,7 +14,7 @@ export const roomDocument = (room: CaptureRoom | undefined) =>
   room ? { neededBytes: Number(room.neededBytes), freeBytes: Number(room.freeBytes) } : null;
 
 export function roomText({ neededBytes, freeBytes }: CaptureRoom): string {
-  const text = `up to ${sizeText(Number(neededBytes))} of space; ${sizeText(Number(freeBytes))} is free`;
+  const text = `up to ${sizeText(Number(neededBytes))} of space; a capture may use ${sizeText(Number(freeBytes))}`;
   return neededBytes > freeBytes ? `${text}, so it may stop early, before the volume is full` : text;
 }
 

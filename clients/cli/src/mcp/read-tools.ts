@@ -68,8 +68,9 @@ export const history = tool({
     const request = { volume, path: filePath(typed), pageSize: limit, pageToken: cursor };
     const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
     const revisions = page.revisions.map((each) => {
-      const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels } =
-        revisionDocument(each);
+      const { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, labels } = revisionDocument(each);
+      // An agent must not take the caller of a capture for the author.
+      const { identity } = each;
       return { revision, kind, createTime, sizeBytes, linkTarget, movedFrom, movedTo, identity, labels };
     });
     return { path: request.path, revisions, nextCursor: page.nextPageToken || undefined };

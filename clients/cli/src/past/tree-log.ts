@@ -82,7 +82,7 @@ async function logTree(
 const documentOf = (operation: LoggedOperation) => ({
   operationId: operation.operationId,
   createTime: timeText(operation.createTime),
-  identity: operation.identity,
+  identity: operation.identity || operation.capturedBy,
   ...(operation.capturedBy && { capturedBy: operation.capturedBy }),
   labels: operation.labels,
   capture: operation.capture,

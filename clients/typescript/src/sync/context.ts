@@ -52,8 +52,15 @@ export interface SyncContext extends SyncCallOptions {
   readonly signal: AbortSignal;
 }
 
-export const contextOf = (client: SafefileClient, options: SyncCallOptions): SyncContext => ({
-  ...options,
-  client,
-  signal: options.signal ?? new AbortController().signal,
-});
+export interface RecordingContext extends SyncContext {
+  readonly notices: readonly SyncNotice[];
+}
+
+export function contextOf(client: SafefileClient, options: SyncCallOptions): RecordingContext {
+  const notices: SyncNotice[] = [];
+  const onNotice = (notice: SyncNotice) => {
+    notices.push(notice);
+    return options.onNotice?.(notice);
+  };
+  return { ...options, client, notices, onNotice, signal: options.signal ?? new AbortController().signal };
+}

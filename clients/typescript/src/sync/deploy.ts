@@ -7,7 +7,7 @@ import { checkDryRun } from "../refusal.js";
 import { SafefileError } from "../safefile-error.js";
 import type { TreeStep } from "../tree-steps.js";
 import { isEmpty, readBoth } from "./comparison.js";
-import { contextOf, type LocalTreeOptions, type SyncContext } from "./context.js";
+import { contextOf, type LocalTreeOptions, type RecordingContext, type SyncContext } from "./context.js";
 import { type IsExcluded, NONE_EXCLUDED, withDescendants } from "./excluded.js";
 import { againIfChanged } from "./local-change.js";
 import { planOf, stepOf } from "./plan.js";
@@ -65,7 +65,7 @@ export async function deploy(
 }
 
 async function deployOnce(
-  context: SyncContext,
+  context: RecordingContext,
   local: string,
   path: string,
   isExcluded: IsExcluded,
@@ -102,7 +102,7 @@ async function deployOnce(
     const pruned = options.dryRun
       ? { removed: (await releases.beside(current, options.keep)).filter((number) => number < current) }
       : await prune(context, path, current, options);
-    return { ...summaryOf(plan, []), ...pruned, release: current, isNew: false };
+    return { ...summaryOf(plan, [], context.notices), ...pruned, release: current, isNew: false };
   }
   const previous = isAdopted ? releases.next : last;
   const release = releases.next + Number(isAdopted);
@@ -132,10 +132,9 @@ async function deployOnce(
     ? { removed: await releases.beside(previous, options.keep - 1) }
     : await prune(context, path, release, options);
   if (!isPlain) await noteExcluded(context, path, target, isExcluded);
-  if (isAdopted) await note(`retention policies and schedules of ${path} do not reach ${releases.directory}`);
   if (found?.type === FileType.SYMLINK && !current)
     await note(`${path} led to ${Buffer.from(found.linkTarget)}, which is no release; its log has that link`);
-  return { ...summaryOf(plan, results), ...pruned, release, previous, isNew: true };
+  return { ...summaryOf(plan, results, context.notices), ...pruned, release, previous, isNew: true };
 }
 
 /** A release holds what was sent, and no more. What programs have put into the one before must not go in silence. */

@@ -1,4 +1,5 @@
 import type { MutationResult } from "../gen/safefile/v1/common_pb.js";
+import type { SyncNotice } from "./context.js";
 import type { Change, Plan } from "./plan.js";
 import { bytesOf } from "./transfer.js";
 
@@ -14,10 +15,13 @@ export interface SyncSummary {
   readonly unchanged: number;
   /** One for each transaction, in their order. `undo` takes their `operationId`. */
   readonly results: readonly MutationResult[];
+  /** All that `onNotice` gets, such as entries that were skipped and files that were sent only in part. */
+  readonly notices: readonly SyncNotice[];
 }
 
-export const summaryOf = ({ changes, unchanged }: Plan, results: readonly MutationResult[]): SyncSummary => ({
+export const summaryOf = ({ changes, unchanged }: Plan, results: readonly MutationResult[], notices: readonly SyncNotice[]): SyncSummary => ({
   changes: changes.map(({ action, path, type, step }) => ({ action, path, type, sentBytes: bytesOf([step]) })),
   unchanged,
   results,
+  notices,
 });

@@ -5,7 +5,7 @@ import type { MutationResult } from "../gen/safefile/v1/common_pb.js";
 import { checkDryRun } from "../refusal.js";
 import { isReason } from "../safefile-error.js";
 import { filesOf, isEmpty, readBoth } from "./comparison.js";
-import { contextOf, type LocalTreeOptions, type SyncContext } from "./context.js";
+import { contextOf, type LocalTreeOptions, type RecordingContext, type SyncContext } from "./context.js";
 import { withDescendants } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
 import { againIfChanged } from "./local-change.js";
@@ -51,7 +51,7 @@ export async function sync(
   return await againIfChanged(context, () => syncOnce(context, local, path, settled));
 }
 
-async function syncOnce(context: SyncContext, local: string, root: string, options: SyncOptions & PlanOptions) {
+async function syncOnce(context: RecordingContext, local: string, root: string, options: SyncOptions & PlanOptions) {
   const { source, target } = await readBoth(context, local, root, options.isExcluded);
   let plan = planOf(source, target, options);
   if (isEmpty(source) && !options.allowEmpty && plan.changes.some(({ action }) => action === "delete"))
@@ -63,12 +63,12 @@ async function syncOnce(context: SyncContext, local: string, root: string, optio
   for (let salt = "", round = 0; ; round++) {
     const results = await carryOut(context, target, plan, options, salt);
     const replayed = results.find((result) => result.replayed);
-    if (!replayed) return resultOf(plan, results);
+    if (!replayed) return resultOf(context, plan, results);
     // This run has lost the first answer, or an earlier run made the same changes and they were taken back since.
     const now = await TargetTree.list(context, root, context.signal);
     await now.learnDigests(context, filesOf(source));
     const left = planOf(source, now, options);
-    if (left.changes.length === 0) return resultOf(plan, results);
+    if (left.changes.length === 0) return resultOf(context, plan, results);
     if (options.requestId && left.changes.length >= plan.changes.length)
       throw new SyncError(
         "request-id-reused",
@@ -127,8 +127,8 @@ async function isTypeConflict(error: unknown, context: SyncContext, target: Targ
   return path ? await target.hasChangedType(context, path).catch(() => false) : false;
 }
 
-function resultOf(plan: Plan, results: readonly MutationResult[]): SyncSummary {
-  if (plan.leftOut.length > 0)
-    throw new IncompleteSyncError(summaryOf(plan, results), plan.leftOut, plan.hasInvalidName);
-  return summaryOf(plan, results);
+function resultOf({ notices }: RecordingContext, plan: Plan, results: readonly MutationResult[]): SyncSummary {
+  const summary = summaryOf(plan, results, notices);
+  if (plan.leftOut.length > 0) throw new IncompleteSyncError(summary, plan.leftOut, plan.hasInvalidName);
+  return summary;
 }
