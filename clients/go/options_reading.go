@@ -91,6 +91,12 @@ func ResumeAfter(token string) ResumeOption {
 	return ResumeOption{option: func(s *settings) { s.resumeToken = token }}
 }
 
+// FollowReleases makes a watch of a deployed path also report the changes of the served release, and a gap at each
+// switch.
+func FollowReleases() WatchOption {
+	return ResumeOption{option: func(s *settings) { s.releases = true }}
+}
+
 // TransferOption is taken by uploads.
 type TransferOption struct {
 	option

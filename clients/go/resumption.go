@@ -1,7 +1,6 @@
 package safefile
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -85,13 +84,7 @@ func (c *Client) openSame(
 	if revision == 0 {
 		return nil, overtaken(path)
 	}
-	stored, err := c.openRevision(ctx, path, revision, s)
-	// Through a deployed path, Stat gives the number in the release. At this path it may name another content.
-	if err == nil && len(file.GetSha256()) > 0 && !bytes.Equal(stored.Revision().GetSha256(), file.GetSha256()) {
-		stored.cancel()
-		return nil, overtaken(path)
-	}
-	return stored, err
+	return c.openRevision(ctx, path, revision, s)
 }
 
 // overtaken is the error of a read whose content is gone, because it was no revision.

@@ -45,6 +45,7 @@ type settings struct {
 	limit       int64
 	bytesMax    int64
 	resumeToken string
+	releases    bool
 	onLeftOut   func(*safefilev1.LeftOutEntry)
 
 	update  updateSettings

@@ -4,7 +4,7 @@ import { hasEnded } from "../jobs/job.js";
 import { storedError } from "../jobs/stored-error.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import type { CaptureJobs } from "./capture-jobs.js";
-import type { CaptureJob, CaptureView } from "./job.js";
+import { type CaptureJob, type CaptureView, scheduledPathOf } from "./job.js";
 import { keyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedule } from "./schedule-store.js";
 
 /** Each schedule adds this to the pause between two looks, since a look reads the files of all. */
@@ -78,7 +78,7 @@ export class DueCaptures {
 
   /** Opens or closes the incident of a schedule when one of its captures has ended in this replica. */
   ended({ job, status }: CaptureView): void {
-    const { path } = job.request;
+    const path = scheduledPathOf(job.request);
     const { state } = status.progress;
     const name = nameOf(path);
     if (state === "SUCCEEDED") this.recovered(name);
@@ -116,7 +116,13 @@ export class DueCaptures {
     try {
       await schedules.prune(stored);
       // The log of a tree joins the operations of a capture by their trace id.
-      const order = { request, asked: {}, requestId: "", traceId: randomBytes(16).toString("hex"), groups: [] };
+      const order = {
+        request: await schedules.resolve(request),
+        asked: {},
+        requestId: "",
+        traceId: randomBytes(16).toString("hex"),
+        groups: [],
+      };
       const { job, isNew } = await jobs.startAs(keyOf(name, run + 1), order, OWN_WORK);
       this.seen.set(name, { run: run + 1, startMs, scheduleId: job.request.scheduleId });
       if (isNew) onStarted(job);

@@ -13,8 +13,12 @@ export interface CaptureRequest extends jobs.JobRequest {
   readonly isScheduled?: boolean;
   /** Tells the schedule of a job from one that has replaced it. Version 0.3.0 stored none. */
   readonly scheduleId?: string | undefined;
+  /** Set if `path` lies in a release: the deployed path that has the schedule, and its link. */
+  readonly deployed?: { readonly path: string; readonly link: FilePath };
   readonly keep?: Keep | undefined;
 }
+
+export const scheduledPathOf = ({ path, deployed }: CaptureRequest): string => deployed?.path ?? path;
 
 export const NO_COUNTS = {
   entriesExamined: 0,

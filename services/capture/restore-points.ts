@@ -1,8 +1,14 @@
 import type { History } from "../history/history.js";
+import { shownOf } from "../model/release.js";
 import { keptBy } from "../model/restore-points.js";
 import { datedName, type Snapshot } from "../model/snapshot.js";
-import type { CaptureJob } from "./job.js";
+import { type CaptureJob, scheduledPathOf } from "./job.js";
 import type { ScheduleStore } from "./schedule-store.js";
+
+/** Tells the restore points of a deployed path from those of a schedule that names a release. */
+const OF_RELEASE = "auto-release";
+
+const scheduleOf = ({ name, path }: Snapshot) => (name.startsWith(OF_RELEASE) ? shownOf(path)?.path : path);
 
 /** Keeps the captures of schedules as snapshots. */
 export class RestorePoints {
@@ -17,17 +23,18 @@ export class RestorePoints {
     left: Pick<Snapshot, "uncaptured" | "leftOut" | "unsteady">,
     signal: AbortSignal,
   ): Promise<void> {
-    const { path, exclude, keep: keptAtStart } = job.request;
+    const { path, exclude, keep: keptAtStart, deployed } = job.request;
+    const scheduled = scheduledPathOf(job.request);
     // A schedule that has replaced the job's own may keep more.
-    const keep = keptAtStart && (await this.schedules.of(path))?.request.keep;
+    const keep = keptAtStart && (await this.schedules.of(scheduled))?.request.keep;
     if (!keep) return;
     const thin = (all: readonly Snapshot[]): readonly Snapshot[] => {
-      const isPoint = (each: Snapshot): boolean => each.path === path && each.role?.is === "restore point";
+      const isPoint = (each: Snapshot): boolean => scheduleOf(each) === scheduled && each.role?.is === "restore point";
       const kept = keptBy(keep, all.filter(isPoint));
       return all.filter((each) => !isPoint(each) || kept.has(each));
     };
     // The name follows from the job, so a runner that takes it over makes no second one.
-    const name = datedName("auto", job.createTimeMs, job.id);
+    const name = datedName(deployed ? OF_RELEASE : "auto", job.createTimeMs, job.id);
     const point = { name, path, exclude, hasCapture: true, ...left, role: { is: "restore point" } as const };
     await this.history.snapshotting.createOwn(point, thin, signal);
   }

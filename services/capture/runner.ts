@@ -3,6 +3,7 @@ import { Runner, type Summary } from "../jobs/runner.js";
 import { storedError } from "../jobs/stored-error.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { PATH_BYTES } from "./engine/batch.js";
+import type { Difference } from "./engine/difference.js";
 import type { CaptureProgress, Found } from "./engine/outcome.js";
 import { roomFor } from "./engine/room.js";
 import { refuseGone } from "./gone.js";
@@ -92,6 +93,10 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
         ...{ entriesDone, entriesTotal: entriesDone, bytesDone, bytesTotal: bytesDone },
       });
     };
+    const onItem = (each: Difference) => each.state === "left out" && problems.add(problemOf(each));
+    // The history of the link tells which release was served at a time, also after a switch by another program.
+    const tree = job.request.deployed?.link;
+    if (tree) await this.dependencies.lookout.capture({ tree, identity, labels, onItem, signal: this.stop });
     const summary = await this.dependencies.lookout.capture({
       ...this.scope,
       identity,
@@ -100,7 +105,7 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
       id: job.id,
       traceId: job.traceId,
       onProgress,
-      onItem: (each) => each.state === "left out" && problems.add(problemOf(each)),
+      onItem,
     });
     onProgress(summary);
     const { unsteady, isLimited, left } = summary;

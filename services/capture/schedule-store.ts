@@ -7,6 +7,7 @@ import { isJobId, type JobStore } from "../jobs/job-store.js";
 import { excludesFor } from "../model/exclude.js";
 import { byBytes, isWithin } from "../model/path.js";
 import { pointsMaxOf } from "../model/restore-points.js";
+import type { Deployment } from "../read/query/link-above.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
 
@@ -37,6 +38,9 @@ export interface StoredSchedule {
   readonly runs: readonly number[];
 }
 
+const byPath = (left: StoredSchedule, right: StoredSchedule): number =>
+  byBytes(left.schedule?.request.path ?? "", right.schedule?.request.path ?? "");
+
 export const nameOf = (path: string): string => hash("sha256", path);
 
 /** The key of a job, so that only one replica starts the capture of this number. */
@@ -44,7 +48,24 @@ export const keyOf = (name: string, run: number): string => `${DIRECTORY}/${name
 
 /** The schedules on the volume, and which captures they have started. docs/internals/jobs.md lists their files. */
 export class ScheduleStore {
-  constructor(private readonly jobs: JobStore<CaptureRequest, CaptureEntry>) {}
+  constructor(
+    private readonly jobs: JobStore<CaptureRequest, CaptureEntry>,
+    private readonly deploymentOf: (path: string) => Promise<Deployment | undefined>,
+  ) {}
+
+  /** What a schedule captures now. For a deployed path, that is the served release. */
+  async resolve(request: CaptureRequest): Promise<CaptureRequest> {
+    const found = await this.deploymentOf(request.path);
+    return found ? { ...request, path: found.served, deployed: { path: request.path, link: found.link } } : request;
+  }
+
+  /** As `all`, with each request resolved. */
+  async resolved(): Promise<StoredSchedule[]> {
+    const found: StoredSchedule[] = [];
+    for (const { schedule, ...rest } of await this.all())
+      found.push({ ...rest, schedule: schedule && { ...schedule, request: await this.resolve(schedule.request) } });
+    return found.sort(byPath);
+  }
 
   /** Sorted by path. Where there is no schedule, this costs one listing. */
   async all(): Promise<StoredSchedule[]> {
@@ -62,8 +83,7 @@ export class ScheduleStore {
         found.push({ name, schedule: undefined, runs });
       }
     }
-    const pathOf = ({ schedule }: StoredSchedule): string => schedule?.request.path ?? "";
-    return found.sort((left, right) => byBytes(pathOf(left), pathOf(right)));
+    return found.sort(byPath);
   }
 
   /** Undefined when the path has none, or a damaged one. */
@@ -76,7 +96,7 @@ export class ScheduleStore {
    * below it. Who names a directory that is excluded as a whole wants it all the same.
    */
   async withStored(path: string, exclude: readonly string[]): Promise<readonly string[]> {
-    const all = (await this.all()).flatMap(({ schedule }) => schedule?.request ?? []);
+    const all = (await this.resolved()).flatMap(({ schedule }) => schedule?.request ?? []);
     const above = all.findLast((each) => isWithin(path, each.path));
     const globs = above && above.path !== path && new TreeGlobs({ ...above, tree: true, include: [] });
     if (globs && (await globs.excludesAllBelow(path))) return exclude;

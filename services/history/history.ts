@@ -23,6 +23,7 @@ import { Barrier, BarrierHeldError } from "./coordination/barrier.js";
 import { Retirement } from "./coordination/retirement.js";
 import type { HistoryDependencies, PackWanted } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";
+import { withDue } from "./manifest/due.js";
 import type { Counts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import type { Policy } from "./manifest/policy.js";
@@ -71,8 +72,11 @@ export class History {
     return name ? manifest.policies : await firstPolicies(this.dependencies.volume);
   }
 
-  /** Replaces the policies in one step. `change` may be called more than once. */
-  async setPolicies(change: (now: readonly Policy[]) => readonly Policy[]): Promise<readonly Policy[]> {
+  /** Replaces the policies in one step. `change` may be called more than once. It also affects the trees `due`. */
+  async setPolicies(
+    change: (now: readonly Policy[]) => readonly Policy[],
+    due: readonly string[] = [],
+  ): Promise<readonly Policy[]> {
     // An older version would drop that rule, and knows no offers.
     if (forgetsAny(change(await this.policies()))) await this.upgrade();
     await upgradeTo2(this.dependencies);
@@ -81,7 +85,7 @@ export class History {
       policies = change(manifest.policies);
       if (policies.filter((policy) => !isCarried(policy)).length > POLICIES_MAX)
         throw new LimitExceededError({ field: "policy", limit: `${POLICIES_MAX} policies on one volume` });
-      return { ...manifest, policies };
+      return withDue({ ...manifest, policies }, due);
     });
     return policies;
   }

@@ -13,6 +13,7 @@ import { type JobAccess, jobRights } from "../jobs/job-rights.js";
 import { JobStore } from "../jobs/job-store.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { countCapture } from "../monitoring/telemetry/captures.js";
+import { deploymentOf } from "../read/query/link-above.js";
 import type { Engine } from "./engine.js";
 
 const METHOD = "CaptureService/StartCapture";
@@ -25,12 +26,12 @@ export function buildCapturing(
 ) {
   const { trail, incidents, log } = options;
   const store = new JobStore(engine.volume, CAPTURES);
-  const schedules = new ScheduleStore(store);
+  const schedules = new ScheduleStore(store, (path) => deploymentOf(engine.files, path));
   const warn = (what: string, error: unknown): void => log.warn({ error: String(error) }, what);
   const alarms = new Alarms(engine.history, incidents, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const lookout = new Lookout({ ...engine, warn }, schedules, alarms, limits);
+  const lookout = new Lookout({ ...engine, warn }, { all: () => schedules.resolved() }, alarms, limits);
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,

@@ -108,6 +108,10 @@ function incomplete({ job, status }: JobView): jobs.Incomplete | undefined {
     const sentence = `All contents are back, but ${files(hardLinksNotKept)} could not be hard-linked. ${advice}`;
     return { cause: "hard_links_not_kept", sentence };
   }
+  if (job.request.missingRelease) {
+    const finding = `The snapshot has only the link, so the files in ${job.request.missingRelease} stay as they are.`;
+    return { cause: "link_only", sentence: `${finding} To bring them back, restore to a time.` };
+  }
   if (filesTotal > 0) return undefined;
   const sentence = job.request.undo
     ? "Nothing to take back: no such change was made, or each is undone already."

@@ -35,6 +35,9 @@ export interface RestoreRequest {
   readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
   /** `path` is this release of a deployed path, and the job ends by pointing the link to it. */
   readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
+  /** The snapshot has only the link of a deployed path, and not this release, to which it leads. */
+  readonly missingRelease?: FilePath | undefined;
+  readonly warnings?: readonly string[];
   /** The job takes no lease on its tree. */
   readonly allowWriters?: boolean;
   readonly include: readonly string[];

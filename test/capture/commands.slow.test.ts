@@ -62,7 +62,10 @@ test("the first start, status, log and a dry run say that nothing is protected, 
 test("a capture says how much room it may need, protects all but a pipe, and is not repeated by its id", async () => {
   const args = ["capture", "--exclude", "tmp", "--request-id", "first", "--label", "by=test"];
   const told = await run(0, ...args);
-  assert.match(told, /^at most \d+ entries to capture, in up to .* of space; a capture may use .*\nskipped +www\/pipe /);
+  assert.match(
+    told,
+    /^at most \d+ entries to capture, in up to .* of space; a capture may use .*\nskipped +www\/pipe /,
+  );
   assert.match(told, /^captured the volume: 9 new, 0 changed, 0 deleted, 1 skipped; 10 entries examined$/m);
   assert.match(await run(0, "status", "--check", "--exclude", "tmp"), /the volume is protected: 9 entries/);
   assert.equal(await hasRevisions("tmp/x"), false);

@@ -26,7 +26,7 @@ async function site(t: TestContext) {
   const volume = await PosixVolume.open(root, "local", assert.fail);
   cleanup.defer(() => volume.close());
   const store = new JobStore(volume, CAPTURES);
-  const schedules = new ScheduleStore(store);
+  const schedules = new ScheduleStore(store, async () => undefined);
   const state = {
     steadyMs: 0,
     started: 0,

@@ -153,8 +153,7 @@ test("commands read the release of a deployed path, now and in the past, or say 
   assert.match(await ends(0, "du www"), / 2 .* www\.releases\/1\/\n/);
   await ends(0, `export www -o ${dir}/www.tar`);
   assert.match(readFileSync(`${dir}/www.tar`, "latin1"), /in\/index/);
-  assert.match(await ends(2, "capture www --every 1h"), /give the schedule to www\.releases/);
-  for (const line of ["retention www", "cp -r www copy"]) assert.match(await ends(0, line), /lie in www\.releases/);
+  assert.match(await ends(0, "cp -r www copy"), /lie in www\.releases/);
   assert.match(await ends(2, "rm www/in/index"), /name www\.releases\/1\/in\/index/);
   await ops.remove("www.releases/1/in/index");
   for (const more of ["", " --revision 1"]) await ends(0, `restore www/in/index${more}`);
@@ -183,7 +182,7 @@ test("commands read the release of a deployed path, now and in the past, or say 
   assert.match(await ends(0, "releases www"), /^1 .* current/m);
 });
 
-test("a program reads by the deployed path, needs rights for the release, and gets no schedule", async () => {
+test("a program reads by the deployed path, and needs rights for the release", async () => {
   await ends(0, `deploy ${local({ "in/a": "1", "in/b": "2" })} closed`);
   await ops.snapshots.create("closed", "closed");
   const asOf = { snapshot: "closed" };
@@ -207,7 +206,6 @@ test("a program reads by the deployed path, needs rights for the release, and ge
   ])
     await assert.rejects(attempt(), denied, String(attempt));
   assert.match(await ends(0, "--json audit"), /"paths":\["closed","closed\.releases\/1"\]/);
-  await assert.rejects(ops.captures.schedule("closed", 60_000), /closed\.releases/);
   const purge = { path: "closed", recursive: true, keepLive: true, dryRun: true };
   assert.equal((await ops.call(RecoveryService.method.purgeRevisions, purge)).complete, false);
 });
@@ -229,7 +227,7 @@ test("a watch follows the served release, also when resumed, and hides a forbidd
     if (event.case === "heartbeat") return await next(events);
     return event.case === "change" ? event.value.revision.path : event.case;
   }
-  const below = ops.watch("seen/in", { signal });
+  const below = ops.watch("seen/in", { followReleases: true, signal });
   const { resumeToken } = (await below.next()).value;
   for (const a of ["1", "2"]) {
     await deployTree(ops, local({ "in/a": a }), "seen");
@@ -239,9 +237,9 @@ test("a watch follows the served release, also when resumed, and hides a forbidd
   assert.equal(await next(below), "seen/in/new");
   await ops.remove("seen");
   assert.equal(await next(below), "gap");
-  const resumed = ops.watch("seen", { signal, resumeToken });
+  const resumed = ops.watch("seen", { followReleases: true, signal, resumeToken });
   for (const each of ["gap", "seen", "gap", "seen", "seen/beside", "gap"]) assert.equal(await next(resumed), each);
-  const hidden = amy.watch("closed/in", { signal });
+  const hidden = amy.watch("closed/in", { followReleases: true, signal });
   await hidden.next();
   await ops.write("closed.releases/1/in/a", data);
   await ops.remove("closed");
@@ -249,19 +247,17 @@ test("a watch follows the served release, also when resumed, and hides a forbidd
   for (const each of [below, resumed, hidden]) await each.return(undefined);
 });
 
-test("policies and prunes reach the releases, and a purge names its paths in them", async () => {
+test("prunes reach the releases, and a purge names its paths in them", async () => {
   await ends(0, "retention aged --keep-last 2");
   for (const name of ["key", "a", "key"]) await deployTree(ops, local({ [name]: name }), "aged", { keep: 2 });
   assert.match(await ends(2, "purge aged/key --yes"), /purge aged\.releases\/1\/key, aged\.releases\/3\/key\./);
   for (const text of ["2", "3"]) await ops.write("aged.releases/3/key", text);
   assert.match(await ends(0, "prune aged/key"), /removed 0 of/);
-  assert.match(await ends(2, "retention aged/key --keep-all"), /give the policy to aged,/);
-  assert.match(await ends(0, "retention aged --keep-last 2"), /aged\.releases {2}--keep-last 2/);
+  await ends(0, "retention aged.releases --keep-last 2");
   for (const line of ["prune aged --dry-run", "prune aged/key"])
     assert.match(await ends(0, line), /r1 of aged\.releases\/3\/key/);
-  assert.doesNotMatch(await ends(0, "retention aged --remove"), /aged\.releases/);
   await ends(0, "retention aged.releases --keep-all");
-  assert.match(await ends(0, "retention aged --keep-last 2"), /--keep-all.*keep the policy of aged\.releases/s);
+  assert.match(await ends(0, "retention aged --keep-last 2"), /follow the policy of aged\.releases/);
 });
 
 test("the job switches only to a whole release, answers a repeat, and one undo takes all back", async () => {
@@ -302,4 +298,11 @@ test("a program syncs, deploys and switches back through the library", async () 
     ["2 false", "1 true"],
   );
   assert.equal(served("lib/index"), "1");
+});
+
+test("the JSON of a captured change has the identity of the capture's caller", async () => {
+  plant(`${volume}/found`, { a: "" });
+  await ends(0, "capture found");
+  for (const path of ["found", "found/a"])
+    assert.equal(JSON.parse((await ends(0, `--json log ${path}`)).split("\n")[0]!).identity, "token:ops");
 });

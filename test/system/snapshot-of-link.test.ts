@@ -8,6 +8,10 @@ test("a snapshot of a link that no deploy has made says that it lacks the target
   const { client, volume } = await startWorld(Cleanup.of(t));
   await client.write("release/a", "x");
   symlinkSync("release", `${volume}/current`);
-  assert.match((await client.snapshots.create("current", "link")).warnings.join(), /only the link/);
+  const create = () => client.snapshots.create("current", "link", { requestId: "once" });
+  assert.match((await create()).warnings.join(), /only the link/);
+  await client.remove("current");
+  assert.match((await create()).warnings.join(), /only the link/, "a repeat");
+  assert.match((await client.runRestore("current", { asOf: { snapshot: "link" } })).warnings.join(), /only the link/);
   assert.deepEqual((await client.snapshots.create("release", "target")).warnings, []);
 });

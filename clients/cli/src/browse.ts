@@ -1,6 +1,7 @@
 import { type FileInfo, FileType, type LeftOutEntry } from "@safefile/client";
 import { type CommandContext, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
+import { noteRelease } from "./deployed-path.js";
 import { CliError, EXIT } from "./failure.js";
 import { leftOutDocument, leftOutIn, leftOutLine, leftOutOf, leftOutSentence, nameless } from "./left-out.js";
 import { shownName } from "./names.js";
@@ -44,6 +45,7 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
   // A listing of the past has the path itself if that was no directory.
   if (path !== "" && !view.isPast) {
     const file = await view.stat(path);
+    if (file.releasePath) return await ls(context, noteRelease(context, path, file.releasePath), options);
     if (file.type !== FileType.DIRECTORY) return output.item(entryDocument(file), line(file, path));
   }
   const leftOut: LeftOutEntry[] = [];
@@ -96,6 +98,7 @@ export async function stat(context: CommandContext, typed: string, flags: PointF
     const { type, reason, path: shown } = leftOutOf(entry);
     return output.result(leftOutDocument(entry), `path      ${shown}`, `type      ${type}`, `left out  ${reason}`);
   }
+  if (file.releasePath) return await stat(context, noteRelease(context, path, file.releasePath), flags);
   const rows: [string, string][] = [
     ["path", file.path || "."],
     ["type", nameOf(FileType, file.type)],

@@ -3,30 +3,26 @@ import { FileOpsService, isReason, type PathResolution, SafefileError } from "@s
 import { releaseOf } from "@safefile/client/internal/paths/release-link";
 import { pointMessage } from "@safefile/client/internal/point";
 import type { Command } from "commander";
-import { type CommandContext, volumePath } from "./command-context.js";
+import { baseName, type CommandContext, volumePath } from "./command-context.js";
 import { asOfFrom, type PointFlags } from "./commands/point.js";
-import { CliError } from "./failure.js";
+import { CliError, EXIT } from "./failure.js";
 
 /** These print the paths of the release, so they get its path in place of the typed one. */
 const OF_RELEASE = ["du", "status", "capture", "export", "snapshot create", "get -r"];
 /** These do the same when they have a point. */
 const READS = ["cat", "get", "ls", "stat"];
-/** These keep the typed path. A replica before version 0.5 applies them to the link alone. */
+/** These keep the typed path. */
 const OF_LINK = ["retention", "prune", "purge", "watch", "cp -r"];
 
 interface Flags extends PointFlags {
   readonly every?: number;
   readonly recursive?: boolean;
+  readonly followReleases?: boolean;
 }
 
-class OldReplicaError extends CliError {
-  constructor(
-    readonly link: string,
-    release: number,
-  ) {
-    const advice = `Nothing was done; upgrade it, or name ${link}.releases/${release}.`;
-    super(`${link} is deployed, and this replica is too old to resolve it. ${advice}`);
-  }
+interface Resolution extends Omit<PathResolution, "$typeName"> {
+  /** The replica is older than version 0.5, and follows no link. `releasePath` is that of now, whatever the point. */
+  readonly isOfOldReplica?: boolean;
 }
 
 export const hasMetLink = (error: unknown): boolean =>
@@ -37,7 +33,7 @@ export async function resolutionOf(
   context: CommandContext,
   path: string,
   flags: PointFlags = {},
-): Promise<PathResolution | undefined> {
+): Promise<Resolution | undefined> {
   const { client, volume, signal } = context;
   if (path === "") return undefined;
   const asOf = asOfFrom(flags);
@@ -45,16 +41,34 @@ export async function resolutionOf(
   const answer = await client
     .call(FileOpsService.method.statFile, request, { signal })
     .catch(async (error: unknown) => {
-      // An older replica refuses a path below a link. The call for the link itself then throws.
-      if (hasMetLink(error)) await resolutionOf(context, path.slice(0, Math.max(0, path.lastIndexOf("/"))));
+      if (hasMetLink(error)) return "below a link" as const;
       if (error instanceof SafefileError && (error.reason !== undefined || error.status === "UNIMPLEMENTED"))
         return undefined;
       throw error;
     });
-  // Only a replica before version 0.5 answers with the file. It would act on the link alone.
-  const release = releaseOf(path, answer?.file?.linkTarget);
-  if (release) throw new OldReplicaError(path, release);
-  return answer?.resolution?.linkPath ? answer.resolution : undefined;
+  if (answer === "below a link") {
+    const above = await resolutionOf(context, path.slice(0, Math.max(0, path.lastIndexOf("/"))));
+    return above?.releasePath ? { ...above, releasePath: `${above.releasePath}/${baseName(path)}` } : above;
+  }
+  if (answer?.resolution?.linkPath) return answer.resolution;
+  // Only a replica before version 0.5 answers with the file.
+  const linkTarget = answer?.file?.linkTarget;
+  if (!linkTarget?.length) return undefined;
+  const release = releaseOf(path, linkTarget);
+  return {
+    linkPath: path,
+    linkTarget,
+    currentRelease: BigInt(release ?? 0),
+    releasePath: release ? `${path}.releases/${release}` : "",
+    linkWarning: `this reaches only the link${release ? `; the deployed files lie in ${path}.releases` : ""}`,
+    isOfOldReplica: true,
+  };
+}
+
+/** Says where a deployed path lies, and returns that. */
+export function noteRelease({ output }: CommandContext, path: string, releasePath: string): string {
+  output.note(`safefile: ${path} is deployed, and lies at ${releasePath}`);
+  return releasePath;
 }
 
 function nameOf(command: Command, { recursive }: Flags): string {
@@ -62,8 +76,22 @@ function nameOf(command: Command, { recursive }: Flags): string {
   return ["cp", "get"].includes(command.name()) && recursive ? `${command.name()} -r` : command.name();
 }
 
-/** The arguments for the action of a command. `args` are as commander gives them. */
-export async function withRelease(context: CommandContext, args: readonly unknown[]): Promise<readonly unknown[]> {
+/** Runs the action of a command. `args` are as commander gives them. */
+export async function withRelease(
+  context: CommandContext,
+  args: readonly unknown[],
+  action: (args: readonly unknown[]) => Promise<void>,
+): Promise<void> {
+  await action(await argumentsFor(context, args, false)).catch(async (error: unknown) => {
+    // An older replica refuses a read through the link. Asking only now spares all other reads a call.
+    const isRead = READS.includes((args.at(-1) as Command).name());
+    const resolved = isRead && hasMetLink(error) ? await argumentsFor(context, args, true) : args;
+    if (resolved === args) throw error;
+    await action(resolved);
+  });
+}
+
+async function argumentsFor(context: CommandContext, args: readonly unknown[], isRefusedRead: boolean) {
   const { output } = context;
   const command = args.at(-1) as Command;
   const flags = args.at(-2) as Flags;
@@ -74,22 +102,26 @@ export async function withRelease(context: CommandContext, args: readonly unknow
   // A revision or a deleted file belongs to the current release. For the deployed path itself, the link is meant.
   const isOfHistory = name === "restore" && !isAtPoint;
   const takesLink = isOfHistory || OF_LINK.includes(name);
-  if (typeof typed !== "string" || !(isAtPoint || takesLink || OF_RELEASE.includes(name))) return args;
+  const asksFirst = isAtPoint || takesLink || OF_RELEASE.includes(name);
+  if (typeof typed !== "string" || asksFirst === isRefusedRead) return args;
   const path = volumePath(typed);
-  const found = await resolutionOf(context, path, flags).catch((error: unknown) => {
-    if (!(error instanceof OldReplicaError && takesLink)) throw error;
-    output.doubt(error.link, `this reaches only the link; the deployed files lie in ${error.link}.releases`);
-  });
+  const found = await resolutionOf(context, path, flags);
   if (!found) return args;
-  const { linkPath, currentRelease, releasePath, linkWarning } = found;
+  const { linkPath, currentRelease, releasePath, linkWarning, isOfOldReplica } = found;
   if (OF_LINK.includes(name) || !releasePath) {
-    const isChange = Object.keys(flags).some((flag) => flag.startsWith("keep") || flag === "remove");
-    const isOfLink = name === "cp -r" || (name === "retention" && !isChange);
+    const missesReleases = isOfOldReplica || name === "cp -r" || (name === "watch" && !flags.followReleases);
+    const isOfLink = OF_LINK.includes(name) && missesReleases;
     const isMissed = isOfLink ? currentRelease > 0n : OF_RELEASE.includes(name) && linkPath === path;
     if (isMissed) output.doubt(linkPath, linkWarning);
     return args;
   }
-  if (flags.every !== undefined || ((name === "stat" || isOfHistory) && linkPath === path)) return args;
-  output.note(`safefile: ${path} is deployed, and lies at ${releasePath}`);
+  if ((name === "stat" || isOfHistory) && linkPath === path) return args;
+  if (isOfOldReplica && (isAtPoint || flags.every !== undefined)) {
+    const what = isAtPoint ? "find the release of a point" : "schedule its releases";
+    const advice = `Nothing was done; upgrade it, or name ${isAtPoint ? "a release in " : ""}${linkPath}.releases.`;
+    throw new CliError(`${linkPath} is deployed, and this replica is too old to ${what}. ${advice}`, EXIT.usage);
+  }
+  if (flags.every !== undefined) return args;
+  noteRelease(context, path, releasePath);
   return name === "restore" && isAtPoint ? args : args.with(at, releasePath);
 }

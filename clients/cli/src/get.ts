@@ -4,6 +4,7 @@ import type { Download } from "@safefile/client";
 import { unspelled } from "#services/model/spelling.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
+import { noteRelease } from "./deployed-path.js";
 import { CliError, EXIT } from "./failure.js";
 import { attributesOf } from "./get/entry.js";
 import { getTree, type TreeOptions } from "./get/tree.js";
@@ -56,6 +57,10 @@ async function getFile(
 ): Promise<void> {
   const { output, signal } = context;
   const download = await open(context, from, options);
+  if (download.file?.releasePath) {
+    download.cancel();
+    return await getFile(context, noteRelease(context, from, download.file.releasePath), into, target, options);
+  }
   const progress = new Progress(output, baseName(from), context.progress);
   const { mode, mtimeNs } = attributesOf(download);
   const bytesTotal = download.sizeBytes;

@@ -54,7 +54,7 @@ export class Invocation {
         const command = args.at(-1) as Command;
         return new TypedPaths(context, command, this.around.env.PWD).run(args, async (meant) => {
           try {
-            await action(context, ...((await withRelease(context, meant)) as A));
+            await withRelease(context, meant, (given) => action(context, ...(given as A)));
           } catch (error) {
             throw await withRealCause(error, context, command);
           }

@@ -76,8 +76,8 @@ async function linkCauseOf(
   const found = await resolutionOf(context, metadata.path ?? "");
   if (!found) return undefined;
   const { linkPath, linkTarget, releasePath } = found;
-  // The error of the service has the advice for these.
-  if (releasePath && ["capture", "purge", "retention", "prune"].includes(command.name())) return undefined;
+  // The error of the service has the advice for a purge.
+  if (releasePath && command.name() === "purge") return undefined;
   const rule = releasePath ? "this call does not follow it" : "the service follows no link";
   const sentence = `${linkPath} is a symbolic link to ${shownName(linkTarget)}, and ${rule}.`;
   if (releasePath) return { sentence, advice: `Deploy a new release, or name ${shownName(releasePath)}.` };

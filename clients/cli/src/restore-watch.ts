@@ -56,6 +56,7 @@ export async function checkFinished(
 const EXITS: Readonly<Record<string, (typeof EXIT)[keyof typeof EXIT]>> = {
   paths_left: EXIT.partial,
   hard_links_not_kept: EXIT.partial,
+  link_only: EXIT.partial,
   nothing_selected: EXIT.notFound,
 };
 

@@ -81,11 +81,11 @@ export async function applyPlan(
 
 async function showStarted(
   context: CommandContext,
-  { restoreId, restore: started, warnings }: StartRestoreResponse,
+  { restoreId, restore: started }: StartRestoreResponse,
   flags: Pick<RestoreFlags, "dryRun" | "watch">,
 ): Promise<void> {
   const { output } = context;
-  for (const warning of warnings) output.doubt(started?.request?.path ?? "", warning);
+  for (const warning of started?.warnings ?? []) output.doubt(started?.request?.path ?? "", warning);
   if (!flags.watch) {
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(

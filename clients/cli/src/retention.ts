@@ -1,4 +1,4 @@
-import { type PolicyFields, RecoveryService, type RetentionPolicy, type RevisionRange } from "@safefile/client";
+import type { PolicyFields, RetentionPolicy, RevisionRange } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
 import { durationText } from "#services/model/when.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
@@ -23,7 +23,7 @@ export async function retention(
   typed: string | undefined,
   options: RuleFlags & { readonly remove?: boolean },
 ): Promise<void> {
-  const { client, volume, output, signal } = context;
+  const { client, output, signal } = context;
   const path = options.remove ? volumePath(typed ?? "") : await literalPath(context, typed ?? "");
   const wanted = policiesOf(path, options);
   const isChange = wanted.length > 0 || options.remove;
@@ -35,18 +35,17 @@ export async function retention(
     throw new CliError(`${path || "."} has no policy of its own, so none was removed; ${advice}`, EXIT.notFound);
   }
   const removePaths = options.remove ? [path] : [];
-  const request = { volume, policies: wanted, removePaths };
-  const changed = isChange ? await client.call(RecoveryService.method.setRetention, request, { signal }) : undefined;
-  const all = changed?.policies ?? (await client.getRetention({ signal }));
-  for (const warning of changed?.warnings ?? []) output.doubt(path, warning);
+  const all = await (isChange ? client.setRetention(wanted, { removePaths, signal }) : client.getRetention({ signal }));
   const ruling = all.findLast((policy) => isWithin(path, policy.path));
-  for (const policy of all.filter(
-    (each) => each === ruling || [path, `${path}.releases`].some((tree) => isWithin(each.path, tree)),
-  ))
+  for (const policy of all.filter((each) => each === ruling || isWithin(each.path, path))) {
     await output.item(
       policyDocument(policy),
       `${shellWord(policy.path || ".")}  ${flagsOf(policy).join(" ")}${originOf(policy)}`,
     );
+    if (policy.warning) output.doubt(policy.path, policy.warning);
+  }
+  const ofReleases = all.find((policy) => policy.path === `${path}.releases`);
+  if (ofReleases) output.note(`The deployed files follow ${ofReleases.path}: ${flagsOf(ofReleases).join(" ")}`);
   if (!ruling)
     output.note(`No policy applies to ${path || "the volume as a whole"}. Without one, every revision stays.`);
   if (isChange) output.note(`The next compaction applies the policies; ${output.proposal`prune`} does it now.`);

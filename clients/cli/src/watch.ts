@@ -5,6 +5,7 @@ import { arrowText, nameOf, revisionDocument, sizeText, timeText } from "./shown
 
 export interface WatchFlags {
   readonly recursive?: boolean;
+  readonly followReleases?: boolean;
   readonly resumeToken?: string;
 }
 
@@ -13,12 +14,13 @@ export async function watch(context: CommandContext, typed: string, flags: Watch
   const { client, output, signal } = context;
   const path = await literalPath(context, typed);
   output.onlyPrints();
-  const { recursive = false, resumeToken = "" } = flags;
+  const { recursive = false, followReleases = false, resumeToken = "" } = flags;
   try {
     let isFirst = true;
     const onInterrupted = ({ message }: Error) => output.note(`the watch is interrupted and will go on: ${message}`);
     for await (const { event, resumeToken: seen } of client.watch(path, {
       recursive,
+      followReleases,
       resumeToken,
       signal,
       onInterrupted,
@@ -28,7 +30,8 @@ export async function watch(context: CommandContext, typed: string, flags: Watch
       if (event.case === "change" && event.value.revision) {
         const { revision } = event.value;
         const size = revision.sha256.length > 0 ? ` ${sizeText(Number(revision.sizeBytes))}` : arrowText(revision);
-        const line = `${timeText(revision.createTime) ?? ""}  ${nameOf(RevisionKind, revision.kind).padEnd(10)} r${revision.revision} ${revision.path}${size}${revision.outside ? " by another program" : ""}`;
+        const number = revision.revision ? `r${revision.revision}` : "-";
+        const line = `${timeText(revision.createTime) ?? ""}  ${nameOf(RevisionKind, revision.kind).padEnd(10)} ${number} ${revision.path}${size}${revision.outside ? " by another program" : ""}`;
         await output.item({ event: "change", resumeToken: seen, ...revisionDocument(revision) }, line);
       } else if (event.case === "gap") {
         output.note("changes may have been missed here; list again");

@@ -471,7 +471,10 @@ type FileInfo struct {
 	// True when its `revision` is unsteady, as Revision describes it.
 	Unsteady bool `protobuf:"varint,40,opt,name=unsteady,proto3" json:"unsteady,omitempty"`
 	// The same for all names of one file (hard links) within one answer or listing. Empty for a file with one name.
-	HardLinkId    string `protobuf:"bytes,41,opt,name=hard_link_id,json=hardLinkId,proto3" json:"hard_link_id,omitempty"`
+	HardLinkId string `protobuf:"bytes,41,opt,name=hard_link_id,json=hardLinkId,proto3" json:"hard_link_id,omitempty"`
+	// For an entry that was reached through a deployed path: its path in the release. Its history is that of this path,
+	// so `revision` is zero.
+	ReleasePath   string `protobuf:"bytes,50,opt,name=release_path,json=releasePath,proto3" json:"release_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -621,6 +624,13 @@ func (x *FileInfo) GetUnsteady() bool {
 func (x *FileInfo) GetHardLinkId() string {
 	if x != nil {
 		return x.HardLinkId
+	}
+	return ""
+}
+
+func (x *FileInfo) GetReleasePath() string {
+	if x != nil {
+		return x.ReleasePath
 	}
 	return ""
 }
@@ -1926,7 +1936,7 @@ var File_safefile_v1_common_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xfe\x04\n" +
+	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa1\x05\n" +
 	"\bFileInfo\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12)\n" +
@@ -1949,7 +1959,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"linkTarget\x12\x1a\n" +
 	"\bunsteady\x18( \x01(\bR\bunsteady\x12 \n" +
 	"\fhard_link_id\x18) \x01(\tR\n" +
-	"hardLinkId\x1a9\n" +
+	"hardLinkId\x12!\n" +
+	"\frelease_path\x182 \x01(\tR\vreleasePath\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +

@@ -3362,9 +3362,12 @@ type WatchFilesRequest struct {
 	// Also watches everything below a directory, at any depth. Without this, only the path itself and its direct entries.
 	Recursive bool `protobuf:"varint,3,opt,name=recursive,proto3" json:"recursive,omitempty"`
 	// The `resume_token` of the last event received: the watch continues after it. Empty begins with the next change.
-	ResumeToken   string `protobuf:"bytes,4,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ResumeToken string `protobuf:"bytes,4,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	// At or below a deployed path, also sends the changes of the served release, and a gap at each switch. Those changes
+	// have the watched path, and no revision number. Without this, a watch sees only the changes of the link.
+	FollowReleases bool `protobuf:"varint,5,opt,name=follow_releases,json=followReleases,proto3" json:"follow_releases,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *WatchFilesRequest) Reset() {
@@ -3423,6 +3426,13 @@ func (x *WatchFilesRequest) GetResumeToken() string {
 		return x.ResumeToken
 	}
 	return ""
+}
+
+func (x *WatchFilesRequest) GetFollowReleases() bool {
+	if x != nil {
+		return x.FollowReleases
+	}
+	return false
 }
 
 // A committed change.
@@ -3567,9 +3577,11 @@ type WatchFilesResponse struct {
 	//	*WatchFilesResponse_Change
 	//	*WatchFilesResponse_Gap
 	//	*WatchFilesResponse_Heartbeat
-	Event         isWatchFilesResponse_Event `protobuf_oneof:"event"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Event isWatchFilesResponse_Event `protobuf_oneof:"event"`
+	// Confirms `follow_releases`, which a replica before version 0.5 ignores.
+	FollowsReleases bool `protobuf:"varint,5,opt,name=follows_releases,json=followsReleases,proto3" json:"follows_releases,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WatchFilesResponse) Reset() {
@@ -3641,6 +3653,13 @@ func (x *WatchFilesResponse) GetHeartbeat() *WatchHeartbeat {
 		}
 	}
 	return nil
+}
+
+func (x *WatchFilesResponse) GetFollowsReleases() bool {
+	if x != nil {
+		return x.FollowsReleases
+	}
+	return false
 }
 
 type isWatchFilesResponse_Event interface {
@@ -4049,12 +4068,13 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x1aExecuteTransactionResponse\x123\n" +
 	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\x122\n" +
 	"\x05items\x18\x02 \x03(\v2\x1c.safefile.v1.TransactionItemR\x05items\x12\x1a\n" +
-	"\babridged\x18\x03 \x01(\bR\babridged\"\x80\x01\n" +
+	"\babridged\x18\x03 \x01(\bR\babridged\"\xa9\x01\n" +
 	"\x11WatchFilesRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1c\n" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12!\n" +
-	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\"z\n" +
+	"\fresume_token\x18\x04 \x01(\tR\vresumeToken\x12'\n" +
+	"\x0ffollow_releases\x18\x05 \x01(\bR\x0efollowReleases\"z\n" +
 	"\n" +
 	"FileChange\x121\n" +
 	"\brevision\x18\x01 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x129\n" +
@@ -4062,12 +4082,13 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"event_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\n" +
 	"\n" +
 	"\bWatchGap\"\x10\n" +
-	"\x0eWatchHeartbeat\"\xdb\x01\n" +
+	"\x0eWatchHeartbeat\"\x86\x02\n" +
 	"\x12WatchFilesResponse\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x121\n" +
 	"\x06change\x18\x02 \x01(\v2\x17.safefile.v1.FileChangeH\x00R\x06change\x12)\n" +
 	"\x03gap\x18\x03 \x01(\v2\x15.safefile.v1.WatchGapH\x00R\x03gap\x12;\n" +
-	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeatB\a\n" +
+	"\theartbeat\x18\x04 \x01(\v2\x1b.safefile.v1.WatchHeartbeatH\x00R\theartbeat\x12)\n" +
+	"\x10follows_releases\x18\x05 \x01(\bR\x0ffollowsReleasesB\a\n" +
 	"\x05event\"5\n" +
 	"\tPathQuery\x12(\n" +
 	"\x05point\x18\x01 \x01(\v2\x12.safefile.v1.PointR\x05point\"\xbd\x01\n" +

@@ -101,8 +101,7 @@ type FileOpsServiceClient interface {
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(ctx context.Context, in *ExecuteTransactionRequest, opts ...grpc.CallOption) (*ExecuteTransactionResponse, error)
 	// Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-	// can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-	// and a gap at each switch.
+	// can be resumed.
 	WatchFiles(ctx context.Context, in *WatchFilesRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchFilesResponse], error)
 }
 
@@ -369,8 +368,7 @@ type FileOpsServiceServer interface {
 	// Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash.
 	ExecuteTransaction(context.Context, *ExecuteTransactionRequest) (*ExecuteTransactionResponse, error)
 	// Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-	// can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-	// and a gap at each switch.
+	// can be resumed.
 	WatchFiles(*WatchFilesRequest, grpc.ServerStreamingServer[WatchFilesResponse]) error
 	mustEmbedUnimplementedFileOpsServiceServer()
 }

@@ -1809,9 +1809,7 @@ type StartRestoreResponse struct {
 	// The request id: the caller's, or the one that the server made.
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// The W3C trace id, 32 lower-case hex digits.
-	TraceId string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	// For people: the snapshot may hold damage, or has only the link of a deployed path.
-	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	TraceId       string `protobuf:"bytes,4,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1872,13 +1870,6 @@ func (x *StartRestoreResponse) GetTraceId() string {
 		return x.TraceId
 	}
 	return ""
-}
-
-func (x *StartRestoreResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
 }
 
 // The progress of a restore. Counts never fall, even when another replica takes over.
@@ -2325,7 +2316,9 @@ type Restore struct {
 	// The caller that started it. Empty for a caller without a name.
 	Identity string `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
 	// How often it was interrupted and taken over.
-	Takeovers     int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
+	Takeovers int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
+	// For people: for example, the snapshot may hold damage, or has only a link.
+	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2435,6 +2428,13 @@ func (x *Restore) GetTakeovers() int32 {
 		return x.Takeovers
 	}
 	return 0
+}
+
+func (x *Restore) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // The restore to describe.
@@ -3561,7 +3561,7 @@ type ApplyRetentionResponse struct {
 	PathsForgotten int64 `protobuf:"varint,10,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
 	// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
 	Incomplete string `protobuf:"bytes,11,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
-	// What the tried policies do not reach, such as the releases of a deployed path. For people.
+	// The `warning` of each tried policy that has one.
 	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4003,7 +4003,9 @@ type RetentionPolicy struct {
 	// beside it, and gives the volume format 3. An older replica ignores it.
 	KeepDeleted *durationpb.Duration `protobuf:"bytes,11,opt,name=keep_deleted,json=keepDeleted,proto3" json:"keep_deleted,omitempty"`
 	// Set in answers for a policy that a move has made: the path of the policy that went along. Ignored in requests.
-	MovedFrom     string `protobuf:"bytes,12,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	MovedFrom string `protobuf:"bytes,12,opt,name=moved_from,json=movedFrom,proto3" json:"moved_from,omitempty"`
+	// Set in answers if the path is deployed, and other rules hold for its files. For people. Ignored in requests.
+	Warning       string `protobuf:"bytes,13,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4118,6 +4120,13 @@ func (x *RetentionPolicy) GetKeepDeleted() *durationpb.Duration {
 func (x *RetentionPolicy) GetMovedFrom() string {
 	if x != nil {
 		return x.MovedFrom
+	}
+	return ""
+}
+
+func (x *RetentionPolicy) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -4282,9 +4291,7 @@ func (x *SetRetentionRequest) GetRemovePaths() []string {
 type SetRetentionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All policies, sorted by path.
-	Policies []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
-	// What the new policies do not reach, such as the releases of a deployed path. For people.
-	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Policies      []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4322,13 +4329,6 @@ func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
 func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
 	if x != nil {
 		return x.Policies
-	}
-	return nil
-}
-
-func (x *SetRetentionResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
 	}
 	return nil
 }
@@ -6208,15 +6208,14 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
-	"\x05point\"\xbb\x01\n" +
+	"\x05point\"\x9f\x01\n" +
 	"\x14StartRestoreResponse\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12.\n" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\x12\x1a\n" +
-	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\x89\t\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\x89\t\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6266,7 +6265,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x05error\x18\x06 \x01(\v2\x12.google.rpc.StatusR\x05error\x12)\n" +
 	"\x04type\x18\a \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x12\n" +
 	"\x04note\x18\b \x01(\tR\x04note\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xe9\x03\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\x85\x04\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12:\n" +
@@ -6281,7 +6280,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\btrace_id\x18\t \x01(\tR\atraceId\x12\x1a\n" +
 	"\bidentity\x18\n" +
 	" \x01(\tR\bidentity\x12\x1c\n" +
-	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\"2\n" +
+	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\x12\x1a\n" +
+	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"2\n" +
 	"\x11GetRestoreRequest\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\"D\n" +
@@ -6403,7 +6403,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bwarnings\x18\b \x03(\tR\bwarnings\x12\x1c\n" +
 	"\ttruncated\x18\t \x01(\bR\ttruncated\x12F\n" +
 	"\x11mirror_leave_time\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\x0fmirrorLeaveTime\"\xba\x03\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x0fmirrorLeaveTime\"\xd4\x03\n" +
 	"\x0fRetentionPolicy\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
 	"\bkeep_all\x18\x02 \x01(\bR\akeepAll\x12\x1b\n" +
@@ -6424,7 +6424,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	" \x01(\x03R\tkeepBytes\x12<\n" +
 	"\fkeep_deleted\x18\v \x01(\v2\x19.google.protobuf.DurationR\vkeepDeleted\x12\x1d\n" +
 	"\n" +
-	"moved_from\x18\f \x01(\tR\tmovedFrom\"-\n" +
+	"moved_from\x18\f \x01(\tR\tmovedFrom\x12\x18\n" +
+	"\awarning\x18\r \x01(\tR\awarning\"-\n" +
 	"\x13GetRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"P\n" +
 	"\x14GetRetentionResponse\x128\n" +
@@ -6432,10 +6433,9 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x13SetRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x128\n" +
 	"\bpolicies\x18\x02 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12!\n" +
-	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"l\n" +
+	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"P\n" +
 	"\x14SetRetentionResponse\x128\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12\x1a\n" +
-	"\bwarnings\x18\x1e \x03(\tR\bwarnings\"\xb5\x02\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xb5\x02\n" +
 	"\x11ExportTreeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12:\n" +

@@ -122,8 +122,7 @@ type RecoveryServiceClient interface {
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-	// The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-	// policy below a deployed path is refused with PATH_INVALID.
+	// A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
 	SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error)
 	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
 	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
@@ -536,8 +535,7 @@ type RecoveryServiceServer interface {
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-	// The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-	// policy below a deployed path is refused with PATH_INVALID.
+	// A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
 	SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error)
 	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
 	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when

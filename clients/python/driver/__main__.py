@@ -209,7 +209,7 @@ class Driver:
 
     def _watch(self, name: str, args: Arguments) -> dict[str, Any]:
         path, handle = args.take("path", ""), (name, args.needed("handle"))
-        given = args.given(recursive="recursive", resume_token="resumeToken")
+        given = args.given(recursive="recursive", resume_token="resumeToken", follow_releases="followReleases")
         cancel = args.call().get("cancel")
         self._begin(args)
         listener = self._watches[handle] = Listener(self._client(name).watch(path, cancel=cancel, **given))

@@ -1,11 +1,12 @@
-//! A watch that yields only changes.
+//! A watch that yields only changes, and one that follows releases.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
+use tonic::Code;
 
 use crate::change::present;
 use crate::options::WatchOptions;
 use crate::v1::watch_files_response::Event;
-use crate::{BoxStream, Client, Error, Result, v1};
+use crate::{BoxStream, Client, Error, Result, ServiceError, v1};
 
 /// A committed change of one path.
 #[derive(Clone, Debug)]
@@ -25,6 +26,18 @@ impl Client {
         let first = events.try_next().await?;
         let events: BoxStream<v1::WatchFilesResponse> = Box::pin(stream::iter(first.map(Ok)).chain(events));
         Ok(Box::pin(stream::try_unfold(events, next_change)))
+    }
+
+    /// Like [`watch`](Self::watch). At a deployed path, it also yields the changes of the served release, and a gap at
+    /// each switch. Fails with `UNIMPLEMENTED` at a replica before version 0.5.
+    pub fn watch_across_releases(&self, path: &str, options: WatchOptions) -> BoxStream<v1::WatchFilesResponse> {
+        Box::pin(stream::try_unfold(self.watch_files(path, options, true), |mut events| async move {
+            let message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
+            match events.try_next().await? {
+                Some(event) if !event.follows_releases => Err(ServiceError::new(Code::Unimplemented, message).into()),
+                event => Ok(event.map(|event| (event, events))),
+            }
+        }))
     }
 }
 

@@ -351,6 +351,15 @@ impl Client {
     /// once: every change committed after it is reported. After a broken connection the watch resumes by itself.
     /// [`changes`](Self::changes) yields the changes alone.
     pub fn watch(&self, path: &str, options: WatchOptions) -> BoxStream<v1::WatchFilesResponse> {
+        self.watch_files(path, options, false)
+    }
+
+    pub(crate) fn watch_files(
+        &self,
+        path: &str,
+        options: WatchOptions,
+        follow_releases: bool,
+    ) -> BoxStream<v1::WatchFilesResponse> {
         let WatchOptions { volume, cancel, recursive, resume_token } = options;
         let volume = self.caller.volume(&CallOptions { volume, ..Default::default() });
         let path = path.to_string();
@@ -359,6 +368,7 @@ impl Client {
             path: path.clone(),
             recursive,
             resume_token,
+            follow_releases,
         };
         let followed = Followed {
             request: Box::new(request),

@@ -10,6 +10,8 @@ import { SafefileError } from "./safefile-error.js";
 export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** Report changes at any depth below the path. Default: only the path itself and its direct entries. */
   readonly recursive?: boolean;
+  /** At a deployed path, also report the changes of the served release, and a gap at each switch. */
+  readonly followReleases?: boolean;
   /** The `resumeToken` of the last event seen. Default: from now on. */
   readonly resumeToken?: string;
   /** Called when the watch has lost its replica. It goes on trying, and then reports what happened meanwhile. */
@@ -24,15 +26,24 @@ export function watchFiles(
   channel: Channel,
   volume: string,
   path: string,
-  { recursive = false, resumeToken: from = "", signal, onInterrupted }: FileWatchOptions,
+  { recursive = false, followReleases = false, resumeToken: from = "", signal, onInterrupted }: FileWatchOptions,
 ): AsyncGenerator<WatchFilesResponse> {
-  const request = (resumeToken: string) => ({ volume, path, recursive, resumeToken });
+  const request = (resumeToken: string) => ({ volume, path, recursive, followReleases, resumeToken });
   const positionOf = (event: WatchFilesResponse) => event.resumeToken;
-  return follow(
+  const events = follow(
     channel,
     { method: FileOpsService.method.watchFiles, from, request, positionOf, isEndless: true, onInterrupted },
     signal,
   );
+  return followReleases ? confirmed(events) : events;
+}
+
+async function* confirmed(events: AsyncGenerator<WatchFilesResponse>): AsyncGenerator<WatchFilesResponse> {
+  const message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
+  for await (const event of events) {
+    if (!event.followsReleases) throw new SafefileError(Code.UNIMPLEMENTED, message);
+    yield event;
+  }
 }
 
 export interface ChangesOptions extends FileWatchOptions {

@@ -105,6 +105,11 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       {!error && restore.progress?.incompleteError && (
         <Notice tone="warn">{restore.progress.incompleteError.message}</Notice>
       )}
+      {started.warnings.map((warning) => (
+        <Notice key={warning} tone="warn">
+          {warning}
+        </Notice>
+      ))}
       {isPreview && (
         <Notice tone="info">
           A preview changes nothing. When you apply it, a file that has changed since the preview is left alone.

@@ -2,8 +2,8 @@ import { create } from "@bufbuild/protobuf";
 import { coverageOf, toTreeCoverage } from "@safefile/client/internal/coverage";
 import type { CaptureSchedule, TreeCoverage } from "#gen/capture_service_pb.js";
 import { ListSnapshotsResponseSchema } from "#gen/snapshot_service_pb.js";
+import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { linkAbove } from "../deployed/resolution.js";
 import type { Rights } from "../grpc/rights.js";
 import { listedAt } from "../snapshots/snapshots.js";
 import { toListed, toSchedule } from "./messages.js";
@@ -15,7 +15,8 @@ export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise
     // Its globs and counts tell of the whole tree. A damaged schedule has no path, and is an incident.
     if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
     const last = await on.schedules.capture(name, runs.at(-1));
-    found.push(toSchedule(schedule, last && toListed(on.volumeName, last, rights)));
+    const isShown = last && (rights.mayAdminister() || rights.mayReadAll(last.job.request.path));
+    found.push(toSchedule(schedule, isShown ? toListed(on.volumeName, last, rights) : undefined));
   }
   return found;
 }
@@ -27,12 +28,20 @@ export async function coverageAt(
   schedules: readonly CaptureSchedule[],
   rights: Rights,
 ): Promise<TreeCoverage[]> {
-  const listed = create(ListSnapshotsResponseSchema, await listedAt(on, path, rights));
-  const trees = coverageOf(path, schedules, listed, Date.now()).map(toTreeCoverage);
-  for (const tree of trees) {
-    // A schedule may be older than the first deploy of its path. Its captures report a path that cannot be read.
-    const above = tree.schedule && (await linkAbove(on, tree.path).catch(() => undefined));
-    if (above?.current) tree.problem = `it stores only a link; give the schedule to ${above.link}.releases`;
+  const deployment = async (named: string) => {
+    const found = await deploymentOf(on.mutations.files, named);
+    return found && rights.mayRead(found.link) && rights.mayRead(found.served) ? found : undefined;
+  };
+  // The schedule of a deployed path covers the served release, and the link.
+  const storedOf = new Map<CaptureSchedule, CaptureSchedule>();
+  for (const schedule of schedules) {
+    const found = await deployment(schedule.path);
+    if (found) storedOf.set({ ...schedule, path: found.served }, schedule);
+    if (!found?.rest) storedOf.set(schedule, schedule);
   }
-  return trees.sort((left, right) => Number(left.problem === "") - Number(right.problem === ""));
+  const tree = (await deployment(path))?.served ?? path;
+  const listed = create(ListSnapshotsResponseSchema, await listedAt(on, tree, rights));
+  return coverageOf(tree, [...storedOf.keys()], listed, Date.now()).map((each) =>
+    toTreeCoverage({ ...each, schedule: each.schedule && storedOf.get(each.schedule) }),
+  );
 }

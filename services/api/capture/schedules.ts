@@ -3,6 +3,7 @@ import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
 import { isPlainGlob } from "../../model/exclude.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
+import { deploymentOf } from "../../read/query/link-above.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
@@ -20,7 +21,8 @@ const GLOB_BYTES_MAX = 16 * 1024;
 /** The RPCs about the schedules of captures. */
 export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
   async setCaptureSchedule(sent, { caller, signal }) {
-    const tree = await readTree(on, sent);
+    const path = (await deploymentOf(on.mutations.files, sent.path))?.served ?? sent.path;
+    const tree = { ...(await readTree(on, { ...sent, path })), path: canonicalDirectory(sent.path) };
     const intervalMs = sent.interval ? durationMs(sent.interval) : 0;
     if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
       refuse("interval", "must be from 1 second to 7 days");

@@ -1,16 +1,18 @@
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { checkLabels, checkRequestId } from "../grpc/fields.js";
+import { inServedRelease } from "../deployed/resolution.js";
+import { canonicalDirectory, checkLabels, checkRequestId } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { toCapture } from "./messages.js";
 import { readTree } from "./tree.js";
 
 export const startCapture =
   (on: ApiDependencies): Handler<"startCapture"> =>
-  async (sent, { caller, traceId, rights, signal, audit }) => {
+  async (sent, context) => {
+    const { caller, traceId, rights, signal, audit } = context;
     const requestId = checkRequestId(sent.requestId, "request_id");
     const labels = checkLabels(sent.labels, "labels");
-    const asked = { ...(await readTree(on, sent)), labels };
+    const asked = { ...(await readTree(on, await inServedRelease(on, sent, context))), labels };
     const exclude = await on.schedules.withStored(asked.path, asked.exclude);
     on.mutations.enter();
     await admitNames(on.history, [asked.path], signal);
@@ -18,7 +20,8 @@ export const startCapture =
     signal.throwIfAborted();
     const request = { ...asked, exclude, identity: caller.identity };
     const view = await on.captureJobs.start(
-      { request, asked, requestId, traceId, groups: caller.groups },
+      // With the named path, a repeat finds its job also after a deploy.
+      { request, asked: { ...asked, path: canonicalDirectory(sent.path) }, requestId, traceId, groups: caller.groups },
       rights.permit(caller),
     );
     audit?.starts(view);

@@ -1,24 +1,18 @@
 /** What retention and purges make of a deployed path, whose history lies in all of its releases. */
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { hasSameRules, type Policy } from "../../history/manifest/policy.js";
-import type { FilePath } from "../../model/path.js";
+import { hasSameRules, type Policy, policyOf } from "../../history/manifest/policy.js";
+import { type FilePath, problemOfPath, treesAbove } from "../../model/path.js";
+import { deploymentOf, inRelease } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Handler } from "../grpc/services.js";
-import { inRelease, type LinkAbove, linkAbove } from "./resolution.js";
 
 /** The paths in an error must fit into the trailers of a call. */
 const NAMES_LENGTH_MAX = 500;
 
-/** These calls also take a path that the replica cannot reach. */
-async function deployedAt(on: ApiDependencies, path: string): Promise<LinkAbove | undefined> {
-  const above = await linkAbove(on, path).catch(() => undefined);
-  return above?.current ? above : undefined;
-}
-
 /** The paths in the releases, also in deleted ones, that `path` stands for. Empty unless it is deployed. */
 export async function releasePathsOf(on: ApiDependencies, path: string, signal: AbortSignal): Promise<FilePath[]> {
-  const above = await deployedAt(on, path);
-  if (!above?.current) return [];
+  const above = await deploymentOf(on.mutations.files, path);
+  if (!above) return [];
   const releases = `${above.link}.releases` as FilePath;
   if (above.rest === "") return [releases];
   const numbers = new Set([above.current]);
@@ -36,39 +30,31 @@ export async function releasePathsOf(on: ApiDependencies, path: string, signal: 
     if (!(release > 0 && (known.has(release) || (await hasExisted(`${releases}/${release}` as FilePath))))) continue;
     // Deploys count up, so releases that are not packed yet adjoin a known one.
     numbers.add(release - 1).add(release + 1);
-    if (await on.restores.isKnown(inRelease(above, release) as FilePath)) found.push(release);
+    if (await on.restores.isKnown(inRelease(above, release))) found.push(release);
   }
-  return found.sort((left, right) => left - right).map((release) => inRelease(above, release) as FilePath);
+  return found.sort((left, right) => left - right).map((release) => inRelease(above, release));
 }
 
-/**
- * Extends a change of the policy of a deployed path to its releases. They get a stored policy of their own, so all
- * versions apply the same rules, and a policy that is stored already keeps its reach.
- */
-export async function withReleasePolicies(on: ApiDependencies, sent: readonly Policy[], gone: readonly string[] = []) {
-  const stored = new Map((await on.history.policies()).map((policy) => [policy.path, policy]));
-  const named = new Set([...sent.map(({ path }) => path), ...gone]);
-  const [added, removed, warnings] = [[...sent], [...gone], [] as string[]];
-  for (const path of named) {
-    const above = await deployedAt(on, path);
-    if (!above) continue;
-    const releases = `${above.link}.releases`;
-    const policy = sent.find((each) => each.path === path);
-    if (above.rest !== "") {
-      if (!policy) continue;
-      const advice = `give the policy to ${above.link}, which covers all releases`;
-      // A stored one still applies to the revisions from before the first deploy.
-      if (!stored.has(path)) throw new PathNotPlainError({ path, what: "symlink" }, advice);
-      warnings.push(`The policy of ${path} does not reach the deployed files; ${advice}.`);
-    } else if (!named.has(releases)) {
-      const own = stored.get(releases);
-      if (own && !hasSameRules(own, stored.get(path)) && !hasSameRules(own, policy))
-        warnings.push(`The deployed files keep the policy of ${releases}; name that path to change it.`);
-      else if (policy) added.push({ ...policy, path: releases });
-      else removed.push(releases);
-    }
+/** The directories of releases whose retention depends on the policies of `paths`. */
+export async function releasesUnder(on: ApiDependencies, paths: readonly string[]): Promise<string[]> {
+  const found: string[] = [];
+  for (const tree of new Set(paths.flatMap((path) => [path, ...treesAbove(path)]))) {
+    const releases = `${tree}.releases` as FilePath;
+    // A tree that the replica cannot reach may have a history.
+    if (tree && !problemOfPath(releases) && (await on.restores.isKnown(releases).catch(() => true)))
+      found.push(releases);
   }
-  return { added, removed, warnings };
+  return found;
+}
+
+/** Empty unless `path` is deployed, and its files have other rules than its policy among `all`. */
+export async function policyWarning(on: ApiDependencies, all: readonly Policy[], path: string): Promise<string> {
+  const found = await deploymentOf(on.mutations.files, path);
+  if (!found) return "";
+  const ruling = policyOf(all, found.served);
+  if (hasSameRules(ruling, policyOf(all, path))) return "";
+  if (ruling && ruling.path !== path) return `The deployed files of ${path} follow the policy of ${ruling.path}.`;
+  return `The deployed files of ${path} keep more than this. To remove more, give a policy to ${found.link}.releases.`;
 }
 
 /** A purge cannot be undone, so it removes only the history of the named path, and names the paths in the releases. */

@@ -1,5 +1,6 @@
 /** Reads of a deployed path. Their answers name each file by the path that the caller has used. */
-import type { Point } from "#gen/common_pb.js";
+import { isMessage } from "@bufbuild/protobuf";
+import { FileInfoSchema, type Point } from "#gen/common_pb.js";
 import { SafeOperationError } from "../../errors/index.js";
 import { isWithin } from "../../model/path.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -19,18 +20,19 @@ const LIVE_REASONS = ["PATH_INVALID", "ARGUMENT_INVALID"];
 const PAST_REASONS = [...LIVE_REASONS, "PATH_NOT_FOUND", "BACKUP_VERSION"];
 
 /**
- * Replaces the tree `from` by `to` in all paths of an answer. A download gets no revision: clients would resume it by
- * that number at the named path, whose history is another one. Without a number they compare the etag.
+ * Replaces the tree `from` by `to` in all paths of an answer. Revision numbers go: clients would read by
+ * them at the named path, whose history is another one.
  */
-export function renamed<Answer>(answer: Answer, from: string, to: string, isDownload = false): Answer {
+export function renamed<Answer>(answer: Answer, from: string, to: string, keepsNumbers = false): Answer {
   if (typeof answer !== "object" || answer === null || answer instanceof Uint8Array) return answer;
-  if (Array.isArray(answer)) return answer.map((each) => renamed(each, from, to, isDownload)) as Answer;
+  if (Array.isArray(answer)) return answer.map((each) => renamed(each, from, to, keepsNumbers)) as Answer;
   const fields = Object.entries(answer).map(([name, value]) => {
     if (name === "labels") return [name, value];
-    if (isDownload && name === "revision" && typeof value === "bigint") return [name, 0n];
+    if (!keepsNumbers && name === "revision" && typeof value === "bigint") return [name, 0n];
     const isPath = (name === "path" || name === "directory") && typeof value === "string" && isWithin(value, from);
-    return [name, isPath ? to + value.slice(from.length) : renamed(value, from, to, isDownload)];
+    return [name, isPath ? to + value.slice(from.length) : renamed(value, from, to, keepsNumbers)];
   });
+  if (isMessage(answer, FileInfoSchema)) fields.push(["releasePath", answer.path]);
   return Object.fromEntries(fields);
 }
 
@@ -68,8 +70,7 @@ export function streamedRead<Request extends Read, Answer>(
 ) {
   async function* fromRelease(sent: Request, context: CallContext, error: unknown): AsyncGenerator<Answer> {
     const request = await afterFailure(on, sent, context, error);
-    for await (const message of await read(request, context))
-      yield renamed<Answer>(message, request.path, sent.path, true);
+    for await (const message of await read(request, context)) yield renamed<Answer>(message, request.path, sent.path);
   }
   async function* orFromRelease(
     messages: Several<Answer>,

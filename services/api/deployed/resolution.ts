@@ -1,24 +1,16 @@
 /** Finds the release that a deployed path stands for, now or at a point. */
+
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import type { Point } from "#gen/common_pb.js";
-import { ancestorsOf, type FilePath, isWithin, problemOfPath } from "../../model/path.js";
+import { isWithin } from "../../model/path.js";
 import { releaseOf } from "../../model/release.js";
 import { spelled } from "../../model/spelling.js";
 import { NothingThenError } from "../../past/errors.js";
+import { inRelease, type LinkAbove, linkAbove } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { findSnapshot } from "../grpc/point.js";
 import { entryAt } from "../history/stat-past.js";
-
-/** The symbolic link at or above a path. */
-export interface LinkAbove {
-  readonly link: FilePath;
-  readonly target: Uint8Array;
-  /** What follows the link in the path, with its slash. */
-  readonly rest: string;
-  /** The release that it leads to. Undefined for a link that no deploy has made. */
-  readonly current: number | undefined;
-}
 
 export interface Resolution extends LinkAbove {
   /** The release that was served at the point. */
@@ -27,24 +19,10 @@ export interface Resolution extends LinkAbove {
   readonly path?: string | undefined;
 }
 
-export const inRelease = ({ link, rest }: LinkAbove, release: number): string => `${link}.releases/${release}${rest}`;
-
 export const linkWarning = ({ link, target, current }: LinkAbove): string =>
   current
     ? `this reaches only the link; the deployed files lie in ${link}.releases`
     : `this reaches only the link, and not ${spelled(target)}, to which it leads`;
-
-/** Undefined also for an invalid path, which the handler refuses. */
-export async function linkAbove({ mutations }: ApiDependencies, path: string): Promise<LinkAbove | undefined> {
-  if (problemOfPath(path)) return undefined;
-  for (const link of [path as FilePath, ...ancestorsOf(path as FilePath)]) {
-    const found = await mutations.files.peekAnyway(link);
-    if (!found) continue;
-    const target = found.link;
-    return target && { link, target, rest: path.slice(link.length), current: releaseOf(link, target) };
-  }
-  return undefined;
-}
 
 /** Undefined without a link that the caller may read. */
 export async function resolve(
@@ -53,10 +31,18 @@ export async function resolve(
   point: Pick<Point, "kind"> | undefined,
   context: CallContext,
 ): Promise<Resolution | undefined> {
-  const above = await linkAbove(on, path);
+  const above = await linkAbove(on.mutations.files, path);
   if (!above || !context.rights.mayRead(above.link)) return undefined;
+  return above.current ? await releaseAt(on, above, point, context) : above;
+}
+
+export async function releaseAt(
+  on: ApiDependencies,
+  above: LinkAbove,
+  point: Pick<Point, "kind"> | undefined,
+  context: CallContext,
+): Promise<Resolution> {
   const { link, current } = above;
-  if (!current) return above;
   const at = (release: number | undefined) =>
     release ? { ...above, release, path: inRelease(above, release) } : above;
   const servedAt = (kind: Point["kind"]) =>
@@ -88,4 +74,10 @@ export function redirected<Request extends Paths>(sent: Request, change: Paths, 
   context.audit?.concerns([sent.path, request.path, ...(request.targetPath ? [request.targetPath] : [])]);
   context.rights.admit(request);
   return request;
+}
+
+/** The request for the release that is served now; `sent` itself unless its path is deployed. */
+export async function inServedRelease<Request extends Paths>(on: ApiDependencies, sent: Request, context: CallContext) {
+  const { path } = (await resolve(on, sent.path, undefined, context)) ?? {};
+  return path ? redirected(sent, { path }, context) : sent;
 }

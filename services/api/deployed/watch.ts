@@ -1,9 +1,9 @@
 import { type FilePath, isWithin } from "../../model/path.js";
 import { releaseOf, shownOf } from "../../model/release.js";
+import { deploymentOf } from "../../read/query/link-above.js";
 import { isInside, type WatchScope } from "../../read/watch/scope.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { inRelease, linkAbove } from "./resolution.js";
 
 /** Dropped changes delay the watcher's own heartbeats, so one is sent in their place at this interval. */
 const HEARTBEAT_MS = 1_000;
@@ -28,9 +28,8 @@ export async function* asDeployed(
   for await (const event of events) {
     const { position } = event;
     if (sentMs === undefined || event.kind === "gap") {
-      // A watch also takes a path that the replica cannot reach.
-      const above = await linkAbove(on, scope.path).catch(() => undefined);
-      served = above?.current && scope.isShown?.(above.link) ? inRelease(above, above.current) : undefined;
+      const found = await deploymentOf(on.mutations.files, scope.path);
+      served = found && scope.isShown?.(found.link) ? found.served : undefined;
       sentMs = performance.now();
     }
     const due: WatchEvent[] = [];

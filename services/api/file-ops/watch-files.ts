@@ -18,10 +18,12 @@ export const watchFiles = (on: ApiDependencies): Handler<"watchFiles"> =>
     const from = request.resumeToken === "" ? undefined : fromResumeToken(request.resumeToken);
     if (request.resumeToken !== "" && !from) refuse("resume_token", "must come from an earlier event");
     const scope = { path, recursive: request.recursive, isShown: (changed: string) => rights.mayRead(changed) };
+    const followsReleases = request.followReleases;
+    const events = watches.watch(followsReleases ? withReleases(scope) : scope, from, signal);
     // The rights may have changed while a change waited to be sent.
-    for await (const event of asDeployed(on, scope, watches.watch(withReleases(scope), from, signal)))
+    for await (const event of followsReleases ? asDeployed(on, scope, events) : events)
       if (event.kind !== "change" || [event.revision.path, event.shownPath ?? []].flat().every(scope.isShown))
-        yield messageOf(volumeName, event, rights);
+        yield { ...messageOf(volumeName, event, rights), followsReleases };
   };
 
 function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
@@ -29,6 +31,6 @@ function messageOf(volumeName: string, event: WatchEvent, rights: Rights) {
   if (event.kind !== "change")
     return create(WatchFilesResponseSchema, { resumeToken, event: { case: event.kind, value: {} } });
   const value = { revision: toRevision(volumeName, event.revision, rights), eventTime: timestampFromMs(Date.now()) };
-  if (event.shownPath) value.revision.path = event.shownPath;
+  if (event.shownPath) Object.assign(value.revision, { path: event.shownPath, revision: 0n });
   return create(WatchFilesResponseSchema, { resumeToken, event: { case: "change", value } });
 }

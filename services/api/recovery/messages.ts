@@ -26,6 +26,7 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
     restoreId: job.id,
     request: { ...askedOf(job), requestId: job.requestId || job.id },
     progress: toProgress(view, rights),
+    warnings: [...(job.request.warnings ?? [])],
     failures: (await restores.failures(view))
       .filter(({ path }) => rights.mayRead(path))
       .map((item) => toItem(item, rights)),

@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { PathNotFoundError } from "../../errors/index.js";
+import type { Policy } from "../../history/manifest/policy.js";
 import type { Retained } from "../../history/prune.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { releasePathsOf, withReleasePolicies } from "../deployed/history.js";
+import { policyWarning, releasePathsOf, releasesUnder } from "../deployed/history.js";
 import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
@@ -12,7 +13,7 @@ import type { Services } from "../grpc/services.js";
 import { changedPolicies, fromPolicies, refuseGlob, toPolicies, toRanges } from "./retention-policies.js";
 
 const sumOf = (first: Retained, next: Retained): Retained => ({
-  ...first,
+  incomplete: first.incomplete || next.incomplete || "",
   revisionsSeen: first.revisionsSeen + next.revisionsSeen,
   revisionsRemoved: first.revisionsRemoved + next.revisionsRemoved,
   bytesRemoved: first.bytesRemoved + next.bytesRemoved,
@@ -22,12 +23,18 @@ const sumOf = (first: Retained, next: Retained): Retained => ({
   isTruncated: first.isTruncated || next.isTruncated,
 });
 
+async function withWarnings(on: ApiDependencies, all: readonly Policy[]) {
+  const policies = toPolicies(all);
+  for (const policy of policies) policy.warning = await policyWarning(on, all, policy.path);
+  return { policies };
+}
+
 /** The RPCs about retention. */
 export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => ({
   async getRetention(request) {
     const { volumeName, history } = on;
     checkVolume(request.volume, volumeName);
-    return { policies: toPolicies(await history.policies()) };
+    return await withWarnings(on, await history.policies());
   },
 
   async setRetention(request, { audit }) {
@@ -43,12 +50,9 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
     for (const [at, path] of removed.entries())
       if (!present.has(path)) await refuseGlob(path, `remove_paths[${at}]`, restores);
     if (added.length === 0 && !removed.some((path) => present.has(path))) audit?.changesNothing();
-    const all = await withReleasePolicies(on, added, removed);
-    const changed = [...all.added.map(({ path }) => path), ...all.removed];
-    if (changed.length > added.length + removed.length) audit?.concerns(changed);
-    await admitNames(history, all.added);
-    const policies = await history.setPolicies((now) => changedPolicies(now, all.added, all.removed));
-    return { policies: toPolicies(policies), warnings: all.warnings };
+    await admitNames(history, added);
+    const due = await releasesUnder(on, [...paths, ...removed]);
+    return await withWarnings(on, await history.setPolicies((now) => changedPolicies(now, added, removed), due));
   },
 
   async applyRetention(request, { signal, rights, audit }) {
@@ -67,8 +71,9 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
     // A mistyped path must not pass for one that has nothing to remove.
     if (trees.length === 0) throw new PathNotFoundError({ path });
     if (inReleases.length > 0) audit?.concerns([path, ...inReleases]);
-    const { added, warnings } = await withReleasePolicies(on, tried);
-    const policies = added.length > 0 ? changedPolicies(await history.policies(), added) : undefined;
+    const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
+    const warnings: string[] = [];
+    for (const policy of tried) warnings.push(await policyWarning(on, policies ?? [], policy.path));
     const wanted = { dryRun, policies, trustsClock: trustClock, signal };
     const results: Retained[] = [];
     for (const tree of trees)
@@ -87,7 +92,7 @@ export const retentionHandlers = (on: ApiDependencies): Services["recovery"] => 
       truncated: retained.isTruncated || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
-      warnings,
+      warnings: warnings.filter(Boolean),
       incomplete: retained.incomplete,
       ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),
     };

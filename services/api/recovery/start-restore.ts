@@ -29,6 +29,7 @@ import {
 import { type PointParts, readSnapshot, readTime } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { followedBy } from "../jobs.js";
+import { linkWarnings } from "../snapshots/link-warnings.js";
 import { suspectsFor } from "../snapshots/messages.js";
 import { askedOf, toRestore } from "./messages.js";
 
@@ -51,16 +52,12 @@ export const startRestore =
     checkVolume(sent.volume, mutations.volumeName);
     const requestId = checkRequestId(sent.requestId, "request_id");
     // The job shows the request as it was sent, so a repeat finds it also after the link has changed.
-    const { request: resolved, switchTo, warning } = await resolveRestore(on, sent, context);
     const { shown, read } =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
-        : { shown: sent, read: { ...(await readRestore(resolved, on, context)), switchTo } };
+        : { shown: sent, read: await readResolved(on, sent, context) };
     const request = { ...read, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
     const fencingLocks = readFencingLocks(sent.fencingLockIds, "fencing_lock_ids");
-    const warnings = warning ? [warning] : [];
-    if (request.snapshot && (await suspectsFor(on, rights))(request.snapshot))
-      warnings.push(`the snapshot ${request.snapshot.name} may hold the damage of an alarm`);
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // Also for a dry run: its job is stored, and any replica may take it over.
@@ -82,12 +79,24 @@ export const startRestore =
     const { job } = view;
     return {
       restoreId: job.id,
-      warnings,
       requestId: job.requestId || job.id,
       traceId: job.traceId,
       restore: await toRestore(view, restores, rights),
     };
   };
+
+/** Reads a request with its deployed path resolved, and adds what the caller must know of its snapshot. */
+async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, context: CallContext) {
+  const { request, switchTo, missingRelease, warning } = await resolveRestore(on, sent, context);
+  const read = await readRestore(request, on, context);
+  const { snapshot } = read;
+  const warnings = snapshot ? await linkWarnings(on, snapshot, context.rights) : [];
+  if (warning) warnings.push(warning);
+  if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
+    warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
+  // An alarm for the loss of the link is cured by the link alone.
+  return { ...read, switchTo, warnings, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
+}
 
 async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {
   // Clients send ALWAYS as their default.

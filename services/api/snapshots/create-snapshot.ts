@@ -11,11 +11,11 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
+import { linkWarnings } from "./link-warnings.js";
 import { suspectsFor, toSnapshot } from "./messages.js";
 import { SnapshotRun } from "./snapshot-run.js";
 
 const PROGRESS_MS = 1_000;
-const ONLY_THE_LINK = "This path is a symbolic link. The snapshot has only the link: make one of its target, too.";
 const LIFETIME_MS_MIN = 1_000;
 const LIFETIME_MS_MAX = 36_525 * 86_400_000;
 
@@ -28,15 +28,15 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const underLock = readLockId(request.lockId, "lock_id");
     mutations.enter();
     const permit = context.rights.permit(context.caller);
-    const shown = async (made: Snapshot) =>
-      toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights));
+    const shown = async (made: Snapshot) => ({
+      snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),
+      warnings: await linkWarnings(dependencies, made, context.rights),
+    });
     const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) context.audit?.repeats();
-    if (earlier) return yield { snapshot: await shown(earlier), replayed: true };
+    if (earlier) return yield { ...(await shown(earlier)), replayed: true };
     await dependencies.clientLocks.assertLasts({ underLock, identity: wish.identity }, wish.path);
     await admitNames(history, [wish.path], context.signal);
-    const live = wish.path === "" ? undefined : await mutations.files.peekAnyway(wish.path).catch(() => undefined);
-    const warnings = live?.type === "symlink" && context.rights.mayRead(wish.path) ? [ONLY_THE_LINK] : [];
     const run = new SnapshotRun(dependencies, wish, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();
@@ -50,7 +50,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
       }
       const snapshot = await making;
       const marks = { unsteadyPaths: run.summary?.unsteady.first, limitedByOlderReplica: run.summary?.isLimited };
-      yield { progress, snapshot: await shown(snapshot), leftOut, ...marks, warnings };
+      yield { progress, ...(await shown(snapshot)), leftOut, ...marks };
     } finally {
       stop.abort(new DrainingError());
     }

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { isWithin } from "../../model/path.js";
+import { shownOf } from "../../model/release.js";
 
 const count = z.number().int().nonnegative();
 
@@ -43,9 +44,21 @@ export const DEFAULT_POLICY: Policy = {
   bytesMax: 0,
 };
 
-/** The policy of the deepest tree that holds `path`; undefined for none, and then everything stays. */
-export const policyOf = (policies: readonly Policy[], path: string): Policy | undefined =>
+const deepestOf = (policies: readonly Policy[], path: string): Policy | undefined =>
   policies.filter((each) => isWithin(path, each.path)).sort((left, right) => right.path.length - left.path.length)[0];
+
+/**
+ * The policy of the deepest tree that holds `path`; undefined for none, and then everything stays. A release also keeps
+ * what the policy of its deployed path keeps, unless an administrator has given it one that is as specific.
+ */
+export function policyOf(policies: readonly Policy[], path: string): Policy | undefined {
+  const own = deepestOf(policies, path);
+  const shown = shownOf(path);
+  const deployed = shown && deepestOf(policies, shown.path);
+  if (!own || !deployed || isWithin(path, deployed.path)) return own;
+  const isAsSpecific = own.movedFrom === undefined && isWithin(shownOf(own.path)?.path ?? "", deployed.path);
+  return isAsSpecific ? own : unionOf(deployed, own);
+}
 
 const COUNTS = ["last", "hourly", "daily", "weekly", "monthly", "yearly", "withinMs"] as const;
 

@@ -19,6 +19,19 @@
   plants:
     - { on: WatchFiles, set: { change.revision.kind: REVISION_KIND_PATCH } }
 
+- name: watch-releases
+  shows: a watch follows the releases of a deployed path when it is asked to
+  steps:
+    - { do: link, with: { path: www, target: { $base64: www.releases/1 } } }
+    - { do: watch, with: { path: www, followReleases: true, handle: w } }
+    - { do: write, with: { path: www.releases/1/a, content: { text: one } } }
+    - do: watchNext
+      with: { handle: w, changes: 1 }
+      expect: { events: { $has: [{ change: { revision: { path: www/a } } }] } }
+    - { do: watchStop, with: { handle: w } }
+  plants:
+    - { on: WatchFiles, set: { followsReleases: false } }
+
 - name: watch-resume
   shows: a watch resumes after the last change seen
   steps:

@@ -44,6 +44,7 @@ export function addReads(program: Command, { connected, around }: Invocation): v
     .command("watch [path]")
     .description("show changes as they are committed, until Ctrl-C")
     .option("-r, --recursive", "report changes at any depth, not only of the path and its direct entries")
+    .option("--follow-releases", "at a deployed path, also show changes of the served release, and a gap at a switch")
     .option("--resume-token <token>", "continue after this event; --json prints its token")
     .action(connected((context, path: string | undefined, options: WatchFlags) => watch(context, path ?? "", options)));
   atPoint(program.command("stat <path>"), around)

@@ -76,9 +76,11 @@ export class Job {
     const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
     return {
       complete: this.isComplete,
+      // The counts explain the other causes.
+      ...(this.incomplete && this.counts.left + this.counts.failed === 0 && { why: this.incomplete.message }),
       ...this.counts,
       notListed: notListed || undefined,
-      text: lines.text || (this.incomplete?.message ?? ""),
+      text: lines.text,
     };
   }
 

@@ -53,6 +53,7 @@ export const snapshot = tool({
       const firstLeftOut = made.leftOut.slice(0, NAMED_MAX).map(({ path, problem }) => ({ path, problem }));
       return {
         ...factsOf(made.snapshot),
+        ...(made.warnings.length > 0 && { warnings: made.warnings }),
         ...(stored.length > 0 && { excludedBySchedule: stored }),
         ...(firstLeftOut.length > 0 && { firstLeftOut }),
       };

@@ -37,12 +37,16 @@ func startWatch(c *call) (any, error) {
 		Path        string `json:"path"`
 		Recursive   bool   `json:"recursive"`
 		ResumeToken string `json:"resumeToken"`
+		Releases    bool   `json:"followReleases"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
 	var with options[safefile.WatchOption]
 	with.add(safefile.ResumeAfter(args.ResumeToken))
+	if args.Releases {
+		with.add(safefile.FollowReleases())
+	}
 	if args.Recursive {
 		with.add(safefile.Recursive())
 	}

@@ -329,6 +329,7 @@ class Client(Updates):
         path: StrPath = "",
         *,
         recursive: bool = False,
+        follow_releases: bool = False,
         resume_token: str = "",
         volume: str | None = None,
         cancel: Cancellation | None = None,
@@ -336,23 +337,34 @@ class Client(Updates):
         """Yields the changes of a file or tree as they are committed, in order for each path, until it is closed.
 
         The first message comes at once: every change committed after it is reported. After a broken connection the
-        watch resumes by itself. `resume_token` continues after the message that had it.
+        watch resumes by itself. `resume_token` continues after the message that had it. At a deployed path,
+        `follow_releases` adds the changes of the served release, and a gap at each switch.
         """
         request = WatchFilesRequest(
-            volume=self._settings.volume if volume is None else volume, path=path_of(path), recursive=recursive
+            volume=self._settings.volume if volume is None else volume,
+            path=path_of(path),
+            recursive=recursive,
+            follow_releases=follow_releases,
         )
+
+        def position_of(event: WatchFilesResponse) -> str:
+            if follow_releases and not event.follows_releases:
+                message = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases."
+                raise SafefileError(grpc.StatusCode.UNIMPLEMENTED, message)
+            return event.resume_token
 
         def start(position: str) -> Incoming[WatchFilesResponse]:
             request.resume_token = position
             return self._files.WatchFiles(request, metadata=metadata())
 
-        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
+        return Watch(self._connection, start, position_of, resume_token, cancel, is_endless=True)
 
     def changes(
         self,
         path: StrPath = "",
         *,
         recursive: bool = False,
+        follow_releases: bool = False,
         resume_token: str = "",
         volume: str | None = None,
         cancel: Cancellation | None = None,
@@ -363,5 +375,12 @@ class Client(Updates):
             async for change in changes:
                 print(change.revision.path)
         """
-        events = self.watch(path, recursive=recursive, resume_token=resume_token, volume=volume, cancel=cancel)
+        events = self.watch(
+            path,
+            recursive=recursive,
+            follow_releases=follow_releases,
+            resume_token=resume_token,
+            volume=volume,
+            cancel=cancel,
+        )
         return Changes(events, resume_token)

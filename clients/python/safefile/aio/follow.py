@@ -118,6 +118,8 @@ class Watch(AsyncIterator[A], Generic[A]):
         return message
 
     async def _pause_after(self, failure: SafefileError) -> None:
+        if self._call is not None:
+            self._call.cancel()
         self._call = None
         if not self._stop.cancelled:
             try:

@@ -121,7 +121,7 @@ INCIDENT_KIND_MIRROR: IncidentKind
 INCIDENT_KIND_ALARM: IncidentKind
 
 class FileInfo(_message.Message):
-    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id")
+    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -146,6 +146,7 @@ class FileInfo(_message.Message):
     LINK_TARGET_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     HARD_LINK_ID_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_PATH_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     type: FileType
@@ -163,7 +164,8 @@ class FileInfo(_message.Message):
     link_target: bytes
     unsteady: bool
     hard_link_id: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ...) -> None: ...
+    release_path: str
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ...) -> None: ...
 
 class Revision(_message.Message):
     __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode", "link_target", "moved_from", "moved_to", "outside", "captured_by", "unsteady", "minor")

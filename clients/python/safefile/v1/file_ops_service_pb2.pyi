@@ -524,16 +524,18 @@ class ExecuteTransactionResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., items: _Optional[_Iterable[_Union[TransactionItem, _Mapping]]] = ..., abridged: _Optional[bool] = ...) -> None: ...
 
 class WatchFilesRequest(_message.Message):
-    __slots__ = ("volume", "path", "recursive", "resume_token")
+    __slots__ = ("volume", "path", "recursive", "resume_token", "follow_releases")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RECURSIVE_FIELD_NUMBER: _ClassVar[int]
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    FOLLOW_RELEASES_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     recursive: bool
     resume_token: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., resume_token: _Optional[str] = ...) -> None: ...
+    follow_releases: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., resume_token: _Optional[str] = ..., follow_releases: _Optional[bool] = ...) -> None: ...
 
 class FileChange(_message.Message):
     __slots__ = ("revision", "event_time")
@@ -552,16 +554,18 @@ class WatchHeartbeat(_message.Message):
     def __init__(self) -> None: ...
 
 class WatchFilesResponse(_message.Message):
-    __slots__ = ("resume_token", "change", "gap", "heartbeat")
+    __slots__ = ("resume_token", "change", "gap", "heartbeat", "follows_releases")
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
     CHANGE_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    FOLLOWS_RELEASES_FIELD_NUMBER: _ClassVar[int]
     resume_token: str
     change: FileChange
     gap: WatchGap
     heartbeat: WatchHeartbeat
-    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ...) -> None: ...
+    follows_releases: bool
+    def __init__(self, resume_token: _Optional[str] = ..., change: _Optional[_Union[FileChange, _Mapping]] = ..., gap: _Optional[_Union[WatchGap, _Mapping]] = ..., heartbeat: _Optional[_Union[WatchHeartbeat, _Mapping]] = ..., follows_releases: _Optional[bool] = ...) -> None: ...
 
 class PathQuery(_message.Message):
     __slots__ = ("point",)

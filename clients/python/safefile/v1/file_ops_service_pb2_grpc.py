@@ -268,8 +268,7 @@ class FileOpsServiceServicer:
 
     def WatchFiles(self, request, context):
         """Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-        can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-        and a gap at each switch.
+        can be resumed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

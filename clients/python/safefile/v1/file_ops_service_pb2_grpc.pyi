@@ -97,8 +97,7 @@ class FileOpsServiceStub:
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
     WatchFiles: _grpc.UnaryStreamMultiCallable[_file_ops_service_pb2.WatchFilesRequest, _file_ops_service_pb2.WatchFilesResponse]
     """Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-    can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-    and a gap at each switch.
+    can be resumed.
     """
 
 @_typing.type_check_only
@@ -170,8 +169,7 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     """Makes up to 1,000 changes in one volume. All of them are committed or none is, even after a crash."""
     WatchFiles: _aio.UnaryStreamMultiCallable[_file_ops_service_pb2.WatchFilesRequest, _file_ops_service_pb2.WatchFilesResponse]  # type: ignore[assignment]
     """Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-    can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-    and a gap at each switch.
+    can be resumed.
     """
 
 class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -342,8 +340,7 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_file_ops_service_pb2.WatchFilesResponse], _abc.AsyncIterator[_file_ops_service_pb2.WatchFilesResponse]]:
         """Sends the changes of a file or tree as they are committed: each at least once, and in order for each path. A watch
-        can be resumed. At or below a deployed path, it sends the changes of the served release under the watched path,
-        and a gap at each switch.
+        can be resumed.
         """
 
 def add_FileOpsServiceServicer_to_server(servicer: FileOpsServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -329,18 +329,16 @@ class StartRestoreRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., as_of_snapshot: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ..., lock_id: _Optional[str] = ..., fencing_lock_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
-    __slots__ = ("restore_id", "restore", "request_id", "trace_id", "warnings")
+    __slots__ = ("restore_id", "restore", "request_id", "trace_id")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     RESTORE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
-    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     restore: Restore
     request_id: str
     trace_id: str
-    warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
     __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept", "times_not_kept", "files_extra", "extra_paths", "point_note", "files_unsteady", "hard_links_not_kept", "directory_times_not_kept", "undated_paths", "complete", "incomplete_error", "files_processed", "bytes_processed")
@@ -427,7 +425,7 @@ class RestoreItem(_message.Message):
     def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class Restore(_message.Message):
-    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers")
+    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers", "warnings")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
@@ -439,6 +437,7 @@ class Restore(_message.Message):
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
     TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     request: StartRestoreRequest
     progress: RestoreProgress
@@ -450,7 +449,8 @@ class Restore(_message.Message):
     trace_id: str
     identity: str
     takeovers: int
-    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., takeovers: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., takeovers: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetRestoreRequest(_message.Message):
     __slots__ = ("restore_id",)
@@ -697,7 +697,7 @@ class PurgeRevisionsResponse(_message.Message):
     def __init__(self, complete: _Optional[bool] = ..., revisions_removed: _Optional[int] = ..., bytes_removed: _Optional[int] = ..., paths_forgotten: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., remaining: _Optional[_Iterable[_Union[RemainingRevision, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., truncated: _Optional[bool] = ..., mirror_leave_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class RetentionPolicy(_message.Message):
-    __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes", "keep_deleted", "moved_from")
+    __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes", "keep_deleted", "moved_from", "warning")
     PATH_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEEP_LAST_FIELD_NUMBER: _ClassVar[int]
@@ -710,6 +710,7 @@ class RetentionPolicy(_message.Message):
     KEEP_BYTES_FIELD_NUMBER: _ClassVar[int]
     KEEP_DELETED_FIELD_NUMBER: _ClassVar[int]
     MOVED_FROM_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     path: str
     keep_all: bool
     keep_last: int
@@ -722,7 +723,8 @@ class RetentionPolicy(_message.Message):
     keep_bytes: int
     keep_deleted: _duration_pb2.Duration
     moved_from: str
-    def __init__(self, path: _Optional[str] = ..., keep_all: _Optional[bool] = ..., keep_last: _Optional[int] = ..., keep_hourly: _Optional[int] = ..., keep_daily: _Optional[int] = ..., keep_weekly: _Optional[int] = ..., keep_monthly: _Optional[int] = ..., keep_yearly: _Optional[int] = ..., keep_within: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_bytes: _Optional[int] = ..., keep_deleted: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., moved_from: _Optional[str] = ...) -> None: ...
+    warning: str
+    def __init__(self, path: _Optional[str] = ..., keep_all: _Optional[bool] = ..., keep_last: _Optional[int] = ..., keep_hourly: _Optional[int] = ..., keep_daily: _Optional[int] = ..., keep_weekly: _Optional[int] = ..., keep_monthly: _Optional[int] = ..., keep_yearly: _Optional[int] = ..., keep_within: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_bytes: _Optional[int] = ..., keep_deleted: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., moved_from: _Optional[str] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class GetRetentionRequest(_message.Message):
     __slots__ = ("volume",)
@@ -747,12 +749,10 @@ class SetRetentionRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., remove_paths: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SetRetentionResponse(_message.Message):
-    __slots__ = ("policies", "warnings")
+    __slots__ = ("policies",)
     POLICIES_FIELD_NUMBER: _ClassVar[int]
-    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
-    warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
 
 class ExportTreeRequest(_message.Message):
     __slots__ = ("volume", "path", "as_of_time", "as_of_operation", "as_of_snapshot", "include", "exclude", "allow_incomplete")

@@ -344,8 +344,7 @@ class RecoveryServiceServicer:
 
     def SetRetention(self, request, context):
         """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-        The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-        policy below a deployed path is refused with PATH_INVALID.
+        A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

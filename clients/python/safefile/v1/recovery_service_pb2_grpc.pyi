@@ -117,8 +117,7 @@ class RecoveryServiceStub:
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
     SetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]
     """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-    The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-    policy below a deployed path is refused with PATH_INVALID.
+    A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
     """
     ExportTree: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]
     """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
@@ -234,8 +233,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
     SetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]  # type: ignore[assignment]
     """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-    The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-    policy below a deployed path is refused with PATH_INVALID.
+    A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
     """
     ExportTree: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]  # type: ignore[assignment]
     """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
@@ -474,8 +472,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.SetRetentionResponse, _abc.Awaitable[_recovery_service_pb2.SetRetentionResponse]]:
         """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
-        The change for a deployed path is also made for `PATH.releases`, unless that has other rules of its own. A new
-        policy below a deployed path is refused with PATH_INVALID.
+        A policy at or below a deployed path keeps revisions in all releases, too, and never removes more there.
         """
 
     @_abc_1.abstractmethod

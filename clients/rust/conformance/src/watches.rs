@@ -76,9 +76,10 @@ pub async fn watch(client: &Client, mut args: Args, watches: &Watches) -> Result
         resume_token: args.text_or_empty("resumeToken")?,
     };
     let first_max = args.ms("deadlineMs")?.unwrap_or(Duration::from_secs(24 * 60 * 60));
+    let follows = args.flag("followReleases")?;
     args.end()?;
     let seen = Arc::new(Seen::default());
-    let mut stream = client.watch(&path, options);
+    let mut stream = if follows { client.watch_across_releases(&path, options) } else { client.watch(&path, options) };
     let read_into = seen.clone();
     let reading = tokio::spawn(
         async move {

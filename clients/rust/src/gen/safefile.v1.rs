@@ -62,6 +62,10 @@ pub struct FileInfo {
     /// The same for all names of one file (hard links) within one answer or listing. Empty for a file with one name.
     #[prost(string, tag="41")]
     pub hard_link_id: ::prost::alloc::string::String,
+    /// For an entry that was reached through a deployed path: its path in the release. Its history is that of this path,
+    /// so `revision` is zero.
+    #[prost(string, tag="50")]
+    pub release_path: ::prost::alloc::string::String,
 }
 /// The immutable content and attributes of a path after one operation.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -794,7 +798,8 @@ pub enum ErrorReason {
     /// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
     /// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
     /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `paths_failed`,
-    /// `paths_left`, `hard_links_not_kept`, `nothing_selected`. The last three apply only to restores, undos and imports.
+    /// `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the release of a deployed path),
+    /// `nothing_selected`. The last four apply only to restores, undos and imports.
     JobIncomplete = 66,
     /// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
     /// RetryInfo. Repeat with the same request_id.
@@ -3098,6 +3103,10 @@ pub struct WatchFilesRequest {
     /// The `resume_token` of the last event received: the watch continues after it. Empty begins with the next change.
     #[prost(string, tag="4")]
     pub resume_token: ::prost::alloc::string::String,
+    /// At or below a deployed path, also sends the changes of the served release, and a gap at each switch. Those changes
+    /// have the watched path, and no revision number. Without this, a watch sees only the changes of the link.
+    #[prost(bool, tag="5")]
+    pub follow_releases: bool,
 }
 /// A committed change.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3124,6 +3133,9 @@ pub struct WatchFilesResponse {
     /// Give this back as `resume_token` to continue after this event.
     #[prost(string, tag="1")]
     pub resume_token: ::prost::alloc::string::String,
+    /// Confirms `follow_releases`, which a replica before version 0.5 ignores.
+    #[prost(bool, tag="5")]
+    pub follows_releases: bool,
     /// What happened.
     #[prost(oneof="watch_files_response::Event", tags="2, 3, 4")]
     pub event: ::core::option::Option<watch_files_response::Event>,
@@ -4477,9 +4489,6 @@ pub struct StartRestoreResponse {
     /// The W3C trace id, 32 lower-case hex digits.
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
-    /// For people: the snapshot may hold damage, or has only the link of a deployed path.
-    #[prost(string, repeated, tag="30")]
-    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The progress of a restore. Counts never fall, even when another replica takes over.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -4643,6 +4652,9 @@ pub struct Restore {
     /// How often it was interrupted and taken over.
     #[prost(int32, tag="11")]
     pub takeovers: i32,
+    /// For people: for example, the snapshot may hold damage, or has only a link.
+    #[prost(string, repeated, tag="30")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The restore to describe.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4920,7 +4932,7 @@ pub struct ApplyRetentionResponse {
     /// Set if the latest changes of another replica were left out, with the reason. Then more may have expired than was removed.
     #[prost(string, tag="11")]
     pub incomplete: ::prost::alloc::string::String,
-    /// What the tried policies do not reach, such as the releases of a deployed path. For people.
+    /// The `warning` of each tried policy that has one.
     #[prost(string, repeated, tag="30")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -5040,6 +5052,9 @@ pub struct RetentionPolicy {
     /// Set in answers for a policy that a move has made: the path of the policy that went along. Ignored in requests.
     #[prost(string, tag="12")]
     pub moved_from: ::prost::alloc::string::String,
+    /// Set in answers if the path is deployed, and other rules hold for its files. For people. Ignored in requests.
+    #[prost(string, tag="13")]
+    pub warning: ::prost::alloc::string::String,
 }
 /// The volume whose policies to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5074,9 +5089,6 @@ pub struct SetRetentionResponse {
     /// All policies, sorted by path.
     #[prost(message, repeated, tag="1")]
     pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
-    /// What the new policies do not reach, such as the releases of a deployed path. For people.
-    #[prost(string, repeated, tag="30")]
-    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// What to export: at most 1,000,000 files and directories.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -26,7 +26,8 @@ async fn only_changes_come_and_they_can_be_resumed() {
 
 #[tokio::test]
 async fn a_gap_ends_the_changes() {
-    let gap = v1::WatchFilesResponse { resume_token: "after".into(), event: Some(Event::Gap(v1::WatchGap {})) };
+    let event = Some(Event::Gap(v1::WatchGap {}));
+    let gap = v1::WatchFilesResponse { resume_token: "after".into(), event, ..Default::default() };
     let script = Script::new(move |_| Ok(gap.encode_to_vec())).await;
     let mut changes = script.client.changes("", Default::default()).await.unwrap();
     assert!(matches!(changes.try_next().await, Err(Error::Gap { resume_token }) if resume_token == "after"));

@@ -19,7 +19,11 @@ export interface SyncSummary {
   readonly notices: readonly SyncNotice[];
 }
 
-export const summaryOf = ({ changes, unchanged }: Plan, results: readonly MutationResult[], notices: readonly SyncNotice[]): SyncSummary => ({
+export const summaryOf = (
+  { changes, unchanged }: Plan,
+  results: readonly MutationResult[],
+  notices: readonly SyncNotice[],
+): SyncSummary => ({
   changes: changes.map(({ action, path, type, step }) => ({ action, path, type, sentBytes: bytesOf([step]) })),
   unchanged,
   results,

@@ -12,8 +12,10 @@ import dev.safefile.v1.RevisionKind;
 import dev.safefile.v1.StatFileRequest;
 import dev.safefile.v1.WatchFilesRequest;
 import dev.safefile.v1.WatchFilesResponse;
+import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
+import java.util.Map;
 import java.util.function.Consumer;
 
 /** The calls that change nothing. */
@@ -113,13 +115,20 @@ abstract class Reads extends Calls {
         WatchFilesRequest.Builder request = WatchFilesRequest.newBuilder()
                 .setVolume(volume(given))
                 .setPath(path)
+                .setFollowReleases(given.followReleases)
                 .setRecursive(given.recursive);
         return connection.watch(
                 FileOpsServiceGrpc.getWatchFilesMethod(),
                 token -> request.setResumeToken(token).build(),
-                WatchFilesResponse::getResumeToken,
+                event -> positionOf(event, given),
                 given.resumeToken,
                 options.idle);
+    }
+
+    private static String positionOf(WatchFilesResponse event, WatchOptions given) {
+        if (!given.followReleases || event.getFollowsReleases()) return event.getResumeToken();
+        String problem = "This replica is too old to follow releases. Upgrade it, or watch PATH.releases.";
+        throw Failures.own(Status.Code.UNIMPLEMENTED, problem, Map.of(), null);
     }
 
     /**

@@ -81,7 +81,12 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
             MessageCall<?, E> now = current();
             E message = now.next(idleMax);
             if (message != null) {
-                position = positionOf.apply(message);
+                try {
+                    position = positionOf.apply(message);
+                } catch (SafefileException refusal) {
+                    close();
+                    throw refusal;
+                }
                 retry.persist(idleMax != null);
                 retry.reset();
                 return message;

@@ -61,7 +61,7 @@ final class ReadVerbs {
         verbs.add("runUndo", this::runUndo, "path", "operationId");
         verbs.add("waitForRestore", this::waitForRestore, "restoreId");
         verbs.add("watchRestore", this::watchRestore, "restoreId", "cursor");
-        verbs.add("watch", this::watch, "path", "recursive", "resumeToken", "handle");
+        verbs.add("watch", this::watch, "path", "recursive", "followReleases", "resumeToken", "handle");
         verbs.add("watchNext", this::watchNext, "handle", "changes");
         verbs.add("watchStop", this::watchStop, "handle");
     }
@@ -201,6 +201,7 @@ final class ReadVerbs {
     private JsonObject watch(Args args) {
         Watching watching = new Watching(verbs.client(args).watch(args.textOr("path", ""), options -> {
             options.recursive(args.flag("recursive"));
+            options.followReleases(args.flag("followReleases"));
             args.ifText("resumeToken", options::resumeToken);
         }));
         watches.put(args.text("handle"), watching);

@@ -1,0 +1,14 @@
+import type { Snapshot } from "../../model/snapshot.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import type { ApiDependencies } from "../dependencies.js";
+import type { Rights } from "../grpc/rights.js";
+
+/** A warning if the path of a snapshot was a symbolic link when it was made. */
+export async function linkWarnings({ revisions }: ApiDependencies, snapshot: Snapshot, rights: Rights) {
+  const { path } = snapshot;
+  if (path === "" || !rights.mayRead(path)) return [];
+  const revision = await revisions.numberIn(snapshot, path).catch(ignoreDamage);
+  // A restore reports by itself a revision that is lost or removed.
+  const found = revision ? await revisions.find(path, revision).catch(() => undefined) : undefined;
+  return found?.content?.link ? [`The snapshot has only the link ${path}, and not the files to which it leads.`] : [];
+}
