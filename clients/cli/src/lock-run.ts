@@ -26,7 +26,7 @@ export async function runUnder(
     SAFEFILE_FENCING_TOKEN: String(held.fencingToken),
     SAFEFILE_LOCK_SCOPE: scopeText(address, { ...outer, lockIds: [held.lockId, ...outer.lockIds] }),
   };
-  const group = new ProcessGroup(["/bin/sh", "-c", command], env, `SAFEFILE_LOCK_ID=${held.lockId}`);
+  const group = new ProcessGroup({ shell: ["/bin/sh"], script: command }, env, `SAFEFILE_LOCK_ID=${held.lockId}`);
   let killing: NodeJS.Timeout | undefined;
   let received: NodeJS.Signals | undefined;
   const onLost = (): void => {

@@ -2,7 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
-import type { Readable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const POLL_MS = 250;
@@ -11,6 +11,16 @@ const END_POLL_MS = 25;
 /** Keeps the last line of its input, and ends those processes when the input ends, as it does when this process dies. */
 const WATCHDOG = `while read -r line; do last=$line; done
 [ -z "$last" ] || { kill -s TERM -- $last; sleep 0.5; kill -s KILL -- $last; }`;
+/** Holds the shell back until the watchdog knows it. If this process dies before that, the command never starts. */
+const START_GATE = "(read -r line) <&3 || exit; exec 3<&-; ";
+
+export interface ShellCommand {
+  /** The program and its options. */
+  readonly shell: readonly string[];
+  readonly script: string;
+  /** From `$0` on. */
+  readonly args?: readonly string[];
+}
 
 interface Process {
   readonly pid: number;
@@ -38,9 +48,9 @@ export class ProcessGroup {
   /** The group that the command shares with this process, if it does. */
   readonly #shared: number | undefined;
 
-  /** `words` start the shell. `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
+  /** `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
   constructor(
-    [shell, ...args]: readonly string[],
+    { shell: [program, ...options], script, args = [] }: ShellCommand,
     env: NodeJS.ProcessEnv,
     private readonly mark: string,
     stdout: "inherit" | "pipe" = "inherit",
@@ -49,9 +59,12 @@ export class ProcessGroup {
     this.#watchdog.stdin.on("error", () => undefined);
     const isShared = hasTerminal();
     if (isShared) this.#shared = processesOf((pid) => pid === process.pid).all[0]?.group;
-    this.#shell = spawn(shell!, args, { stdio: ["inherit", stdout, "inherit"], env, detached: !isShared });
+    const words = [...options, "-c", START_GATE + script, ...args];
+    this.#shell = spawn(program!, words, { stdio: ["inherit", stdout, "inherit", "pipe"], env, detached: !isShared });
     this.#exited = once(this.#shell, "exit");
-    if (this.#shell.pid !== undefined) this.#keep(new Set([this.#shell.pid]));
+    if (this.#shell.pid === undefined) return;
+    const gate = (this.#shell.stdio[3] as Writable).on("error", () => undefined);
+    this.#keep(new Set([this.#shell.pid]), () => gate.end("\n"));
   }
 
   /** The output of the command, if it goes to a pipe. */
@@ -112,9 +125,9 @@ export class ProcessGroup {
     return members.size > 0;
   }
 
-  #keep(members: Set<number>): void {
+  #keep(members: Set<number>, onTold?: () => void): void {
     this.#members = members;
-    this.#watchdog.stdin.write(`${this.#targets.join(" ")}\n`);
+    this.#watchdog.stdin.write(`${this.#targets.join(" ")}\n`, onTold);
   }
 
   #hasMark(pid: number): boolean {

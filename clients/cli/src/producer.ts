@@ -27,12 +27,12 @@ export async function withProducer<T>(
 ): Promise<T> {
   const shell = SHELLS.find(([name, ...args]) => spawnSync(name, [...args, "-c", "set -o pipefail"]).status === 0);
   if (shell === undefined) throw new CliError("--run needs bash, or a /bin/sh with pipefail. Nothing was done.");
-  const words = [...shell, "-c", SCRIPT, "sh", command];
+  const piped = { shell, script: SCRIPT, args: ["sh", command] };
   let running: { readonly group: ProcessGroup; readonly ended: Promise<number> } | undefined;
   async function* pieces(): AsyncGenerator<Uint8Array, void, void> {
     signal.throwIfAborted();
     const id = randomUUID();
-    const group = new ProcessGroup(words, { ...process.env, SAFEFILE_RUN_ID: id }, `SAFEFILE_RUN_ID=${id}`, "pipe");
+    const group = new ProcessGroup(piped, { ...process.env, SAFEFILE_RUN_ID: id }, `SAFEFILE_RUN_ID=${id}`, "pipe");
     const ended = group.ended();
     running = { group, ended };
     // It is awaited only after the output.
