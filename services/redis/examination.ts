@@ -123,14 +123,10 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   };
   const info = await attempt("+info", () => client.info());
   if (info !== undefined) {
-    const { version, policy, isReplica, isSentinel, run } = settingsOf(info);
+    const { version, policy, isReplica, isSentinel } = settingsOf(info);
     if (isSentinel) throw new RedisSettingError(`${new RedisFailure(server, "IS_SENTINEL").message}.`);
     if (isOlder(version))
       throw new RedisSettingError(`Redis at ${server} is version ${version}; Safefile needs 6.2 or newer.`);
-    if (!/^[0-9a-f]{40}$/.test(run))
-      throw new RedisSettingError(
-        `Redis at ${server} has no run_id of 40 digits in INFO, by which Safefile notices a restart that has lost leases. Use another server: docs/production.md says which servers work.`,
-      );
     if (isEvicting(policy)) throw new RedisSettingError(`${new RedisFailure(server, "EVICTS").message}.`);
     if (isReplica) throw redisFailure(server, new Error("READONLY "));
   }

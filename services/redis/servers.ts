@@ -16,6 +16,12 @@ import { examine, isEvicting, RedisSettingError, settingsOf } from "./examinatio
 const RETRY_MS = 500;
 /** One late answer is no incident. */
 const SILENCES_MAX = 3;
+/** A lock server with another kind of `run_id` never votes. */
+const RUN_ID = /^[0-9a-f]{40}$/;
+
+const withoutRunId = (urls: readonly string[]): string =>
+  `Redis at ${urls.map(redisServer).join(" and at ")} has no run_id of 40 digits in INFO, by which Safefile notices ` +
+  "a restart that has lost leases. Use another server: docs/production.md says which servers work.";
 
 /** A server, and a connection that only probes it. */
 interface Watched {
@@ -99,7 +105,9 @@ export class Servers {
         }
       }
       refuseDoubleVotes(redisUrls, examined);
-      const voters = redisUrls.filter((url) => examined.has(url)).length;
+      const mute = redisUrls.filter((url) => examined.has(url) && !RUN_ID.test(examined.get(url) ?? ""));
+      if (mute.length >= redisUrls.length / 2) throw new RedisSettingError(withoutRunId(mute));
+      const voters = redisUrls.filter((url) => examined.has(url)).length - mute.length;
       return indexUrls.some((url) => examined.has(url)) && voters > redisUrls.length / 2;
     });
   }
@@ -128,8 +136,9 @@ export class Servers {
     });
     if (info === undefined) return; // a server that does not answer cannot give wrong answers
     each.silences = 0;
-    this.report.works(`Redis ${server}`);
-    const { policy, isReplica } = settingsOf(info);
+    const { policy, isReplica, run } = settingsOf(info);
+    if (RUN_ID.test(run) || !this.limits.redisUrls.includes(each.url)) this.report.works(`Redis ${server}`);
+    else this.report.failed(`Redis ${server}`, `A lock server gives no vote. ${withoutRunId([each.url])}`);
     // After a failover the address leads to another server, whose settings count.
     if (isReplica) {
       each.client.disconnect(true);

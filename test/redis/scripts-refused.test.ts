@@ -5,6 +5,7 @@ import test, { type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { examine, RedisSettingError } from "../../services/redis/examination.js";
+import { Servers } from "../../services/redis/servers.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
 
@@ -37,11 +38,38 @@ test("a full server is not taken for one that can never be used", async (t) => {
   await assert.rejects(check(url), { name: "RedisFailure", code: "OOM" });
 });
 
-test("a server without a run_id is refused, since it could never vote", async (t) => {
-  const { url } = await startRedis({ cleanup: Cleanup.of(t) });
+test("a server without a run_id is refused only where its vote is needed", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const [odd, two, three] = await Promise.all([
+    startRedis({ cleanup }),
+    startRedis({ cleanup }),
+    startRedis({ cleanup }),
+  ]);
   const { info } = Redis.prototype;
   t.mock.method(Redis.prototype, "info", async function (this: Redis) {
-    return (await info.call(this)).replace(/run_id:\w+/, "run_id:0");
+    const text = await info.call(this);
+    return this.options.port === odd.port ? text.replace(/run_id:\w+/, "run_id:0") : text;
   });
-  await assert.rejects(check(url), (error) => error instanceof RedisSettingError && /no run_id/.test(error.message));
+  const failuresWith = async (...redisUrls: string[]): Promise<string> => {
+    const failures: string[] = [];
+    const limits = { redisUrls, indexUrls: [odd.url], indexUrl: () => odd.url, timeoutMs: 30_000 };
+    const report = { failed: (_: string, why: string) => void failures.push(why), works: () => undefined };
+    const servers = new Servers(
+      limits,
+      "volume",
+      assert.ifError,
+      (at, options) => new Redis(at, { ...options, enableOfflineQueue: true }),
+      report,
+    );
+    t.after(() => servers.close());
+    await servers.usable();
+    await servers.look();
+    return failures.join();
+  };
+  await assert.rejects(
+    failuresWith(odd.url),
+    (error) => error instanceof RedisSettingError && /no run_id/.test(error.message),
+  );
+  assert.equal(await failuresWith(two.url), "");
+  assert.match(await failuresWith(odd.url, two.url, three.url), /gives no vote.*no run_id/);
 });
