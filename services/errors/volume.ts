@@ -8,10 +8,11 @@ export class VolumeUnavailableError extends RecoveryError {
     what = "The volume does not answer as it should.",
     metadata: Facts["metadata"] = {},
     advice = "try again",
+    retryAfterMs = 1000,
   ) {
     super("VOLUME_UNAVAILABLE", "UNAVAILABLE", `${what} Nothing was changed; ${advice}.`, {
       metadata,
-      retryAfterMs: 1000,
+      retryAfterMs,
       cause,
     });
   }

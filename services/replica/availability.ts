@@ -1,6 +1,6 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { CutOffError, meaningOf, redisFailureIn } from "../errors/index.js";
+import { CutOffError, meaningOf, redisFailureIn, VolumeUnavailableError } from "../errors/index.js";
 import { pause, until, within } from "../model/waiting.js";
 import { codeOf, ignoreRefusal } from "../volume/volume.js";
 import type { Components } from "./assembly.js";
@@ -12,6 +12,8 @@ const PEERS_MS_MAX = 250;
 const IN_FLIGHT_MS = 100;
 
 const CONNECT_POLL_MS = 50;
+/** An ordinary start has ended this long after its first refused call. */
+const QUICK_START_MS = 500;
 
 /** Tells callers and balancers whether to use this replica: by health, by GOAWAY, and by ending what can go on elsewhere. */
 export class Availability {
@@ -23,6 +25,7 @@ export class Availability {
   private storeFailure: unknown;
   private beats = 0;
   private wasCutOff = false;
+  private firstRefusalMs: number | undefined;
 
   constructor(
     private readonly components: Components,
@@ -42,6 +45,17 @@ export class Availability {
     const isWritable = engine.incarnation.hasEntered && !this.isVolumeFull;
     const takesChanges = serving && storeReads && hasRedis && isWritable && !this.state.refusal();
     server.health.set({ serving, takesChanges, storeReads });
+  }
+
+  /**
+   * The answer to a call before the replica has recovered. A proxy sends calls as soon as the port is open, and sends
+   * their repeats to other replicas, so its callers need not wait long. In a slow start they do, to save their attempts.
+   */
+  startRefusal(): VolumeUnavailableError {
+    this.firstRefusalMs ??= performance.now();
+    const isBrief = this.config.front === "trusted" && performance.now() < this.firstRefusalMs + QUICK_START_MS;
+    const what = "This replica starts: it recovers the volume, then awaits Redis.";
+    return new VolumeUnavailableError(undefined, what, {}, undefined, isBrief ? 200 : undefined);
   }
 
   /** Every read of the history begins with the manifest. */

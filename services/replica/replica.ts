@@ -247,8 +247,7 @@ export class Replica implements ReplicaState {
   }
 
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
-    if (!this.recovered)
-      return new VolumeUnavailableError(undefined, "This replica starts: it recovers the volume, then awaits Redis.");
+    if (!this.recovered) return this.availability.startRefusal();
     if (this.components.placement.isCutOff && method.startsWith("Watch")) return new CutOffError();
     const { unfinished } = this;
     if (!unfinished || unfinished.paths.length === 0) return undefined;
