@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import test from "node:test";
+import { status } from "@grpc/grpc-js";
+import { Redis } from "ioredis";
 import { Relay } from "../conformance/relay.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { assertIndexed, threeServers } from "./three-servers.js";
@@ -11,6 +13,7 @@ test("I5: all replicas follow the index, also one that was frozen, and old data 
   await one.client.append("log", "a", { requestId: "a" });
   two.replica.signal("SIGSTOP");
   servers[0].signal("SIGSTOP");
+  await assert.rejects(one.client.write("impatient", "x", { lockWaitMs: 0 }), { code: status.UNAVAILABLE });
   await one.client.append("log", "b", { requestId: "b" });
   servers[0].signal("SIGCONT");
   two.replica.signal("SIGCONT");
@@ -22,9 +25,15 @@ test("I5: all replicas follow the index, also one that was frozen, and old data 
   // A start while the server of the index is away takes the index back to the one with old data.
   await Promise.all([one.replica.stop(), two.replica.stop()]);
   await servers[1].kill();
+  const admin = new Redis(urls[0]!);
+  t.after(() => admin.disconnect());
+  const [ready = ""] = await admin.keys("safefile:{*}:ready");
+  const staleBuild = await admin.get(ready);
+  assert.ok(staleBuild);
   const [three, four] = [await start(), await start({ redis: urls.toReversed() })];
   for (const id of "abcd") await three.client.append("log", id, { requestId: id });
   for (const id of "abcd") await assertIndexed(four.client, id);
+  assert.notEqual(await admin.get(ready), staleBuild, "the old index is in use again");
   assert.equal(readFileSync(`${volume}/log`, "utf8"), "abcd");
 });
 

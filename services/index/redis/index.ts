@@ -3,7 +3,7 @@ import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
 import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { byBytes, type FilePath, pathHash } from "../../model/path.js";
-import { retry } from "../../model/waiting.js";
+import { type Patience, retry } from "../../model/waiting.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../storage/journal/packed.js";
 import { Bounds } from "./bounds.js";
@@ -108,16 +108,19 @@ export class Index {
    * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the index is
    * missing or being rebuilt, unless it can wait for that.
    */
-  lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
-    return this.patiently(() => this.lookUpOnce(request, paths));
+  lookUp(request: string, paths: readonly FilePath[], patience?: Patience): Promise<Known> {
+    return this.patiently(() => this.lookUpOnce(request, paths), patience);
   }
 
-  /** Repeats a read of the index while that moves to another server and is rebuilt there. */
-  patiently<T>(read: () => Promise<T>): Promise<T> {
+  /**
+   * Repeats a read of the index while that moves to another server and is rebuilt there. Unlike in `acrossMove`, the
+   * caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
+   */
+  patiently<T>(read: () => Promise<T>, patience?: Patience): Promise<T> {
     if (!this.line.expectsRecovery) return read();
     const mayPass = (error: unknown): boolean =>
       error instanceof IndexUnavailableError && !redisFailureIn(error)?.isReply && this.line.expectsRecovery;
-    return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0 }, mayPass, read);
+    return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0, ...patience }, mayPass, read);
   }
 
   private async lookUpOnce(request: string, paths: readonly FilePath[]): Promise<Known> {

@@ -116,11 +116,11 @@ export class Lock {
   }
 
   private ask(operation: Operation): Promise<Known> {
-    const { identity, requestId, intents, checks, isRepeatable } = operation;
+    const { identity, requestId, intents, checks, isRepeatable, lockWaitMs, signal } = operation;
     const paths = [...intents, ...checks].map(({ path }) => path);
     // Redis learns of a commit after its caller, which may have used the same request id for other paths since.
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
-    const asked = this.index.lookUp(ownedId(identity, requestId), paths);
+    const asked = this.index.lookUp(ownedId(identity, requestId), paths, { msMax: lockWaitMs, signal });
     const looking = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
     // The stage that awaits the answer reports a failure.
     looking.catch(() => undefined);
