@@ -56,7 +56,8 @@ func (l *Locks) acquire(ctx context.Context, targets []LockTarget, s *settings) 
 	s.lock.session = cmp.Or(s.lock.session, requestID)
 	request := &safefilev1.AcquireLockRequest{
 		Volume: s.volume, Ttl: durationOf(s.lock.ttl), LockWait: durationOf(s.lockWait), Priority: s.priority,
-		RequestId: requestID, OwnerName: cmp.Or(s.lock.owner, ownerName()), Session: s.lock.session, Labels: s.labels,
+		RequestId: requestID, OwnerName: s.lock.owner, ProcessName: ownerName(),
+		Session: s.lock.session, Labels: s.labels,
 	}
 	for _, target := range targets {
 		request.Targets = append(request.Targets, target.message())

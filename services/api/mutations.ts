@@ -90,16 +90,20 @@ export class Mutations {
   /** Locks whole trees while `work` lists and changes them. With `validate_only` it locks nothing. */
   async inTrees<T>(
     trees: readonly FilePath[],
-    { validateOnly, lockWaitMs, priority, underLock, fencingLocks }: Options,
+    { validateOnly, lockWaitMs, priority, underLock, fencingLocks, requestId }: Options,
     { caller, traceId, signal }: CallContext,
     work: (standing: Lease | undefined) => Promise<T>,
   ): Promise<T> {
     this.enter();
     if (validateOnly) return await work(undefined);
-    const lock = await this.locks.using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "");
-    const request = { waitMs: lockWaitMs, priority, traceId, signal, lock };
-    using claim = await leaseTrees(this.leases, trees, request).catch((error: unknown) => {
-      throw endedUnder(underLock, error, trees[0]);
+    const leasing = this.locks
+      .using({ underLock, fencingLocks, identity: caller.identity }, trees[0] ?? "")
+      .then((lock) => leaseTrees(this.leases, trees, { waitMs: lockWaitMs, priority, traceId, signal, lock }));
+    using claim = await leasing.catch((cause: unknown) => {
+      const error = endedUnder(underLock, cause, trees[0]);
+      // The request may have committed before its lock ended (I5). The pipeline replays it, or else says LOCK_LOST.
+      if (error instanceof LockEndedError && requestId) return undefined;
+      throw error;
     });
     return await work(claim);
   }

@@ -46,6 +46,7 @@ const ACQUIRE: readonly (readonly [what: string, call: Call, field: string, reas
   ["a request_id of 129 characters", acquire({ requestId: "x".repeat(129) }), "request_id"],
   ["a request_id with a space", acquire({ requestId: "a b" }), "request_id"],
   ["an owner_name of 129 characters", acquire({ ownerName: "x".repeat(129) }), "owner_name"],
+  ["a process_name with a line feed", acquire({ processName: "a\nb" }), "process_name"],
   ["an owner_name with a line feed", acquire({ ownerName: "a\nb" }), "owner_name"],
   ["a session of 129 characters", acquire({ session: "x".repeat(129) }), "session"],
   ["a session with a null", acquire({ session: "a\0b" }), "session"],

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import test, { after } from "node:test";
+import { LockService } from "#gen/lock_service_pb.js";
+import { eventually } from "../monitoring/telemetry/eventually.js";
 import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN, NODE, safefile } from "../support/cli.js";
@@ -26,6 +28,35 @@ test("I5: a change that committed under a lock is answered again after the lock 
   assert.equal((await client.write("report", "x", { lockId, requestId: "once" })).operationId, first.operationId);
   await assert.rejects(client.write("report", "y", { lockId, requestId: "once" }), { reason: "REQUEST_ID_REUSED" });
   await assert.rejects(client.write("report", "y", { lockId }), { reason: "LOCK_LOST" });
+});
+
+test("I5: so is the move or the deletion of a directory", async () => {
+  for (const path of ["from/a", "doomed/a"]) await client.write(path, "x");
+  const { lockId } = await locks.acquire("leader");
+  const move = (requestId: string) => client.move("from", "to", { lockId, requestId });
+  const remove = (requestId: string) => client.remove("doomed", { recursive: true, lockId, requestId });
+  await move("move");
+  await remove("remove");
+  await locks.release(lockId);
+  await client.write("doomed/later", "x");
+  assert.equal((await move("move")).result.replayed, true);
+  assert.equal((await remove("remove")).replayed, true);
+  for (const call of [move, remove]) await assert.rejects(call("new"), { reason: "LOCK_LOST" });
+  assert.equal((await client.stat("doomed/later")).sizeBytes, 1n);
+});
+
+test("I3: an outer lock that ends while a change waits for its lease fences that change", async () => {
+  const rival = await locks.acquire("contested");
+  await locks.withLock("outer", (outer) =>
+    locks.withLock("inner", async () => {
+      const refused = assert.rejects(client.write("contested", "x"), { reason: "LOCK_LOST" });
+      await eventually(async () => assert.equal((await all(locks.list({ path: "contested" })))[0]?.waiters.length, 1));
+      await locks.break(outer.lockId, "a test");
+      await locks.release(rival.lockId);
+      await refused;
+    }),
+  );
+  await assert.rejects(client.stat("contested"), { reason: "PATH_NOT_FOUND" });
 });
 
 test("a task that outlives its block is fenced if the lock was lost, and other work never is", async () => {
@@ -67,6 +98,16 @@ test("a lost outer `lock --run` fences the commands of an inner one", async () =
 });
 
 test("a program that has restarted under another pid gets its lock back by the request id", async () => {
-  const { lockId } = await locks.acquire("mine", { requestId: "mine", owner: "job@host:1" });
-  assert.equal((await locks.acquire("mine", { requestId: "mine", owner: "job@host:2" })).lockId, lockId);
+  const acquire = (processName: string) =>
+    client.call(LockService.method.acquireLock, { targets: [{ path: "mine" }], requestId: "mine", processName });
+  const { lock } = await acquire("job@host:1");
+  assert.equal(lock?.owner?.name, "job@host:1");
+  assert.equal((await acquire("job@host:2")).lock?.lockId, lock.lockId);
+});
+
+test("two named owners do not share a lock by one request id", async () => {
+  await locks.acquire("named", { requestId: "named", owner: "job@host:1" });
+  await assert.rejects(locks.acquire("named", { requestId: "named", owner: "job@host:2" }), {
+    reason: "REQUEST_ID_REUSED",
+  });
 });

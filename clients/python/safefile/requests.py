@@ -313,7 +313,8 @@ def acquire(
         lock_wait=None if lock_wait is None else duration_of(lock_wait),
         priority=options.get("priority", 0),
         request_id=request_id_of(options.get("request_id")),
-        owner_name=options.get("owner", owner_name()),
+        owner_name=options.get("owner", ""),
+        process_name=owner_name(),
         session=options.get("session", ""),
         labels=options.get("labels", {}),
     )

@@ -107,7 +107,8 @@ impl Locks {
             lock_wait: options.lock_wait.map(duration),
             priority: options.priority,
             request_id,
-            owner_name: if options.owner.is_empty() { owner_name() } else { options.owner.clone() },
+            owner_name: options.owner.clone(),
+            process_name: owner_name(),
             labels: options.labels.clone(),
             session,
         })

@@ -90,7 +90,7 @@ export class Locks {
 
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
-    const { ttlMs, lockWaitMs, priority = 0, owner = ownerName(), labels } = options;
+    const { ttlMs, lockWaitMs, priority = 0, owner = "", labels } = options;
     const { requestId, session } = this.#idsOf(options);
     const request = {
       volume: this.#volumeOf(options),
@@ -101,6 +101,7 @@ export class Locks {
       requestId,
       session,
       ownerName: owner,
+      processName: ownerName(),
       labels: { ...labels },
     };
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);

@@ -1,4 +1,4 @@
-import { hash, randomUUID } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { pathOf } from "../../locks/client-locks/seen.js";
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -20,21 +20,20 @@ export const acquireLock =
     const priority = checkPriority(request.priority, "priority");
     const given = checkRequestId(request.requestId, "request_id");
     const name = checkName(request.ownerName, NAME_LENGTH_MAX, "owner_name");
+    const processName = checkName(request.processName, NAME_LENGTH_MAX, "process_name");
     const session = checkName(request.session, NAME_LENGTH_MAX, "session");
     const labels = checkLabels(request.labels, "labels");
     mutations.enter();
     const requestId = given || randomUUID();
     facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
-    const sorted = targets.map(({ path, scope, mode }) => [path, scope, mode]).sort();
-    const digestWith = (owner: string): string =>
-      hash("sha256", JSON.stringify([sorted, ttlMs, priority, owner, session, Object.entries(labels).sort()]));
+    const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
+    const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
       clientLocks.acquire(
         {
-          ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
-          // The default name has a pid, and a program that has restarted must still get its lock back.
-          requestSha256: digestWith(""),
-          formerSha256: digestWith(name),
+          ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
+          name: name || processName,
+          requestSha256: createHash("sha256").update(essence).digest("hex"),
           identity: caller.identity,
           party: session === "" ? "" : ownedId(caller.identity, session),
         },

@@ -27,8 +27,6 @@ export interface ClientLockRequest {
   readonly identity: string;
   /** Digest of the whole request, in hex. It shows when a client uses a request id again for something else. */
   readonly requestSha256: string;
-  /** The digest by the rule of versions before 0.5, which covers the name. */
-  readonly formerSha256?: string;
   readonly name: string;
   /** The client session to which the lock belongs (see `Owner.party`); empty for a lock by itself. */
   readonly party: string;
@@ -170,7 +168,7 @@ export class ClientLocks {
       if (!isSameRequest(record, wanted)) continue;
       const lock = await this.find(record.entry.id);
       if (!lock) continue;
-      if ([requestSha256, wanted.formerSha256].includes(record.requestSha256)) return lock;
+      if (record.requestSha256 === requestSha256) return lock;
       throw new RequestIdReusedError({ requestId, operationId: record.entry.id, field: "request_id" });
     }
     return undefined;

@@ -11,7 +11,7 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
     Duration lockWait;
     int priority;
     String requestId = UUID.randomUUID().toString();
-    String owner = OwnerName.DEFAULT;
+    String owner = "";
     String session;
     final Map<String, String> labels = new LinkedHashMap<>();
 

@@ -53,6 +53,7 @@ public final class Locks {
                 .setPriority(given.priority)
                 .setRequestId(given.requestId)
                 .setOwnerName(given.owner)
+                .setProcessName(OwnerName.DEFAULT)
                 .setSession(given.session)
                 .putAllLabels(given.labels);
         if (given.ttl != null) request.setTtl(Protos.duration(given.ttl));
