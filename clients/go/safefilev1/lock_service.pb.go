@@ -698,7 +698,10 @@ type AcquireLockRequest struct {
 	// Set this when a caller holds one lock while it waits for another, and give all its locks the same value, of at most
 	// 128 characters. Then the service can see that they belong together, and ends a deadlock with LOCK_DEADLOCK. Without
 	// it, a deadlock ends only with LOCK_TIMEOUT.
-	Session       string `protobuf:"bytes,9,opt,name=session,proto3" json:"session,omitempty"`
+	Session string `protobuf:"bytes,9,opt,name=session,proto3" json:"session,omitempty"`
+	// The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
+	// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
+	ProcessName   string `protobuf:"bytes,10,opt,name=process_name,json=processName,proto3" json:"process_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -792,6 +795,13 @@ func (x *AcquireLockRequest) GetLabels() map[string]string {
 func (x *AcquireLockRequest) GetSession() string {
 	if x != nil {
 		return x.Session
+	}
+	return ""
+}
+
+func (x *AcquireLockRequest) GetProcessName() string {
+	if x != nil {
+		return x.ProcessName
 	}
 	return ""
 }
@@ -1934,7 +1944,7 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\bpriority\x18\x05 \x01(\x05R\bpriority\x12B\n" +
 	"\x0fwait_start_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\rwaitStartTime\x12\x1a\n" +
 	"\bposition\x18\a \x01(\x05R\bposition\x12(\n" +
-	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xb8\x03\n" +
+	"\x10targets_left_out\x18\b \x01(\x05R\x0etargetsLeftOut\"\xdb\x03\n" +
 	"\x12AcquireLockRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
 	"\atargets\x18\x02 \x03(\v2\x17.safefile.v1.LockTargetR\atargets\x12+\n" +
@@ -1946,7 +1956,9 @@ const file_safefile_v1_lock_service_proto_rawDesc = "" +
 	"\n" +
 	"owner_name\x18\a \x01(\tR\townerName\x12C\n" +
 	"\x06labels\x18\b \x03(\v2+.safefile.v1.AcquireLockRequest.LabelsEntryR\x06labels\x12\x18\n" +
-	"\asession\x18\t \x01(\tR\asession\x1a9\n" +
+	"\asession\x18\t \x01(\tR\asession\x12!\n" +
+	"\fprocess_name\x18\n" +
+	" \x01(\tR\vprocessName\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa9\x01\n" +

@@ -143,7 +143,7 @@ class LockWaiter(_message.Message):
     def __init__(self, waiter_id: _Optional[str] = ..., volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., owner: _Optional[_Union[LockOwner, _Mapping]] = ..., priority: _Optional[int] = ..., wait_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., position: _Optional[int] = ..., targets_left_out: _Optional[int] = ...) -> None: ...
 
 class AcquireLockRequest(_message.Message):
-    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session")
+    __slots__ = ("volume", "targets", "ttl", "lock_wait", "priority", "request_id", "owner_name", "labels", "session", "process_name")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -160,6 +160,7 @@ class AcquireLockRequest(_message.Message):
     OWNER_NAME_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
+    PROCESS_NAME_FIELD_NUMBER: _ClassVar[int]
     volume: str
     targets: _containers.RepeatedCompositeFieldContainer[LockTarget]
     ttl: _duration_pb2.Duration
@@ -169,7 +170,8 @@ class AcquireLockRequest(_message.Message):
     owner_name: str
     labels: _containers.ScalarMap[str, str]
     session: str
-    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ...) -> None: ...
+    process_name: str
+    def __init__(self, volume: _Optional[str] = ..., targets: _Optional[_Iterable[_Union[LockTarget, _Mapping]]] = ..., ttl: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., lock_wait: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., priority: _Optional[int] = ..., request_id: _Optional[str] = ..., owner_name: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., session: _Optional[str] = ..., process_name: _Optional[str] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
     __slots__ = ("lock", "waited", "request_id", "trace_id")

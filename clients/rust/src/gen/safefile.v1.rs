@@ -3750,6 +3750,10 @@ pub struct AcquireLockRequest {
     /// it, a deadlock ends only with LOCK_TIMEOUT.
     #[prost(string, tag="9")]
     pub session: ::prost::alloc::string::String,
+    /// The owner's name when `owner_name` is empty, such as PROGRAM@HOST:PID; at most 128 characters. It may differ when a
+    /// request id is repeated, so a program that has restarted gets its lock back. A replica before 0.5 ignores it.
+    #[prost(string, tag="10")]
+    pub process_name: ::prost::alloc::string::String,
 }
 /// The new lock.
 #[derive(Clone, PartialEq, ::prost::Message)]
