@@ -8,7 +8,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 
-test("at a replica of 0.4.0, the command works on the served release, and refuses what needs the service", async (t) => {
+test("at a replica of 0.4.0, the command works on the served release, and refuses the rest", async (t) => {
   const cleanup = Cleanup.of(t);
   const main = await releasedVersion(cleanup, "0.4.0");
   assert.ok(main, "version 0.4.0 is built from the git history");
