@@ -172,14 +172,25 @@ export interface Space {
   renameNew(source: Name, target: Name): Promise<void>;
 }
 
+/** The two parts of a volume whose history root lies outside `.safefile` (history-root.ts). */
+export interface Roots {
+  readonly tree: Volume;
+  /** Its control names lie directly in the history root, and it has no live files. */
+  readonly history: Volume;
+  /** For messages. */
+  readonly historyPath: string;
+  readonly isOneFileSystem: boolean;
+}
+
 export interface Volume {
+  readonly roots?: Roots;
   readonly kind: VolumeKind;
   /** Whether a host may go on finding a file by its old name while it uses the new one, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
   /** Changes with every start of this host's kernel. */
   readonly bootId: string;
 
-  /** A name below `.safefile/`. */
+  /** A name below `.safefile/`, or in the history root. */
   control(name: string): Name;
   /** Holds the parent directory of `path`. Throws ENOENT when there is none, NotPlainError for a symlink in the way. */
   locate(path: FilePath): Promise<LiveName>;
