@@ -118,7 +118,7 @@ type TransactionOption interface {
 
 // RestoreOption is taken by [Client.StartRestore]: [InVolume], [RequestID], [Priority], [Label], [Labels], [Tree],
 // [KeepExisting], [OverwritePolicy], [KeepTimes], [AllowWriters], [Include], [Exclude], [DeleteExtra], [ToPath],
-// [DryRun], [JobUnderLock].
+// [DryRun], [JobUnderLock], [MakeRoom].
 type RestoreOption interface {
 	RunRestoreOption
 	isRestore()

@@ -162,6 +162,12 @@ func AllowWriters() ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.allowWriters = true }}
 }
 
+// MakeRoom lets a restore that does not fit otherwise drop for good what other programs wrote after the point. Each
+// progress lists that in Dropped. It needs the right administer.
+func MakeRoom() ScopeOption {
+	return ScopeOption{option: func(s *settings) { s.restore.makeRoom = true }}
+}
+
 // Include restores only files that match one of these globs. Only with [Tree].
 func Include(globs ...string) ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.include = append(s.restore.include, globs...) }}

@@ -102,7 +102,7 @@ func (c *Client) startRestore(
 		Volume: s.volume, Path: path, Tree: s.restore.tree,
 		OverwritePolicy: cmp.Or(s.restore.overwrite, safefilev1.OverwritePolicy_OVERWRITE_POLICY_ALWAYS),
 		Include:         s.restore.include, Exclude: s.restore.exclude, DeleteExtra: s.restore.deleteExtra,
-		TargetPath: s.restore.targetPath, DryRun: s.restore.dryRun,
+		TargetPath: s.restore.targetPath, DryRun: s.restore.dryRun, MakeRoom: s.restore.makeRoom,
 		KeepTimes: s.restore.keepTimes, AllowWriters: s.restore.allowWriters, LockId: s.lockID,
 		RequestId: s.mutation().GetRequestId(), Priority: s.priority, Labels: s.labels,
 	}

@@ -68,6 +68,7 @@ type restoreSettings struct {
 	overwrite    safefilev1.OverwritePolicy
 	keepTimes    bool
 	allowWriters bool
+	makeRoom     bool
 	include      []string
 	exclude      []string
 	deleteExtra  bool

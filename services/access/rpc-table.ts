@@ -128,10 +128,11 @@ const treeJob = (request: Merged & { readonly action: number }): Need[] =>
 interface Restored extends Between {
   readonly tree: boolean;
   readonly deleteExtra: boolean;
+  readonly makeRoom?: boolean;
   readonly point?: Part;
 }
 
-function restore({ path, targetPath, tree, deleteExtra, point }: Restored): Need[] {
+function restore({ path, targetPath, tree, deleteExtra, makeRoom, point }: Restored): Need[] {
   const extent = tree ? "tree" : "path";
   // Only the job finds the paths of a plan or an undo. It asks the policies before each change.
   if (point?.case === "planId") return [];
@@ -142,7 +143,8 @@ function restore({ path, targetPath, tree, deleteExtra, point }: Restored): Need
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
   // The job asks before each deletion. So a `forbid` on deleting somewhere in the tree keeps no file from coming back.
-  return [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
+  const needs = [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path")] : [])];
+  return makeRoom ? [need("administer", "", "make_room"), ...needs] : needs;
 }
 
 /** The job tells which files were there and were the same, so it needs `read`. No other call gives files away. */

@@ -1,3 +1,6 @@
+import type { PastParts } from "../past/dependencies.js";
+import { MadeParents } from "./made-parents.js";
+import { Restorability, type RestoreOutlook } from "./restorability.js";
 import type { FilePath } from "../model/path.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { type CaptureRoom, roomFor } from "./engine/room.js";
@@ -25,13 +28,13 @@ export type StatusEvent =
   | { readonly entry: StatusEntry }
   | { readonly problem: Problem }
   | { readonly progress: StatusCounts }
-  | { readonly summary: StatusCounts; readonly room: CaptureRoom; readonly isGone: boolean };
+  | { readonly summary: StatusCounts; readonly room: CaptureRoom; readonly isGone: boolean; readonly outlook: RestoreOutlook };
 
 const noneOfEach = (): Record<Kind, number> => ({ new: 0, changed: 0, deleted: 0, failed: 0, skipped: 0 });
 
 /** Tells what a capture would store, and changes nothing. */
 export class Status {
-  constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume">) {}
+  constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume"> & Pick<PastParts, "managed" | "revisions">) {}
 
   async *of({ fold: isFolded, entriesMax, onEntry, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
     const { captures, volume } = this.dependencies;
@@ -39,6 +42,8 @@ export class Status {
     const sent = noneOfEach();
     const hasRoom = (kind: Kind): boolean => sent[kind]++ < entriesMax;
     const fold = isFolded ? new Fold() : undefined;
+    const parents = new MadeParents(this.dependencies, scope.tree);
+    const restorability = new Restorability(volume);
     let toldMs = performance.now();
     for await (const each of captures.differences({ ...scope, withUnchanged: true })) {
       if (performance.now() - toldMs >= PROGRESS_MS) {
@@ -52,7 +57,10 @@ export class Status {
         if (hasRoom(kind)) yield { problem };
         continue;
       }
-      const { path, state, type } = each;
+      const { path, type } = each;
+      const isMade = each.state === "new" && type === "directory" && (await parents.has(each));
+      const state = isMade ? "unchanged" : each.state;
+      await restorability.add(each);
       if (state !== "deleted") counts.examined += 1;
       let found: StatusEntry | undefined;
       if (state !== "unchanged") {
@@ -74,6 +82,7 @@ export class Status {
     for (const entry of fold?.end() ?? []) if (hasRoom(entry.state)) yield { entry };
     yield {
       summary: counts,
+      outlook: await restorability.end(counts.sizeBytes),
       isGone: await isGone(volume, scope.tree),
       room: await roomFor(volume, counts.new + counts.changed + counts.deleted, counts.sizeBytes),
     };

@@ -1,3 +1,4 @@
+import { StoredDrops } from "./purge/stored-drops.js";
 import { OWN_WORK, Shares } from "../access/shares.js";
 import { BackupVersionError, LimitExceededError, OlderReplicaError, SnapshotNotFoundError } from "../errors/index.js";
 import type { CapturedTree } from "../model/captured-state.js";
@@ -248,6 +249,12 @@ export class History {
       const purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
+  }
+
+  /** Runs `work` for the restore with the hold `id`, which makes room. Needs format 3. */
+  dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
+    const settle = () => this.settle(signal);
+    return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
   }
 
   /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError if it would only lose records. */

@@ -34,6 +34,11 @@ export interface TreeIntent extends Omit<Intent, "source"> {
   readonly isMovedAway?: boolean;
   /** A directory whose entries were all listed for this transaction. */
   readonly isListed?: boolean;
+  /**
+   * What another program has left at the path is not kept, and counts as deleted by that program. Only
+   * `restore --make-room` sets this: it is the one exception to I4.
+   */
+  readonly discards?: boolean | undefined;
   /** In the place of the operation's labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }

@@ -1,3 +1,5 @@
+import type { Job } from "../restore/job.js";
+import type { Drop } from "../restore/step.js";
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { jobLease } from "../jobs/job-lease.js";
@@ -25,9 +27,16 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
   const submit = trail
     ? recording(trail, engine.submit, ({ isImport = false }) => ({ method: methodOf(isImport), paths: [] }))
     : engine.submit;
+  const auditDrops = async ({ id, traceId, request: { identity } }: Job, drops: readonly Drop[]): Promise<void> => {
+    const paths = [...new Set(drops.map(({ path }) => path))];
+    const note = `dropped to make room, in job ${id}`;
+    trail?.record({ kind: "call", method: methodOf(false), identity, traceId, paths, note, outcome: "COMMITTED" });
+    // The trail reports a failure, and writes the entry as soon as it can.
+    await trail?.flush(true).catch(() => undefined);
+  };
   return new Restores({
     ...engine,
-    jobs: new RestoreStore(volume),
+    jobs: new RestoreStore(volume, auditDrops),
     limits: config,
     aborting,
     archives,

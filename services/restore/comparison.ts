@@ -1,3 +1,4 @@
+import { REOPENED, reopens } from "./reopening.js";
 import { NO_ACL } from "../model/acl.js";
 import { sameAcl, sameBytes, sameSpecialBits, sameXattrs, specialBitsFor } from "../model/content.js";
 import { allOf } from "../model/each.js";
@@ -59,7 +60,7 @@ export class Comparison {
         await this.dependencies.contents?.checkExpected(intent, maker);
       }
       if (source?.hardLinkId && !selected.isAsThen) this.noteName(source.hardLinkId, source, live, step);
-      return step;
+      return step.change && hasContent(live?.type) ? { ...step, liveBytes: live?.sizeBytes } : step;
     } catch (error) {
       // A drain is no failure of this path: the next runner makes the plan again.
       this.stop.throwIfAborted();
@@ -104,7 +105,9 @@ export class Comparison {
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
     const note = whyNotInPlace(this.dependencies, mode);
     if (note) return { ...idle, action: "KEPT", note };
-    return { ...idle, action: "RESTORED", change: { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode, rights } };
+    const change = { kind: "MAKE_DIRECTORY", keepsDirectory: true, mode, rights } as const;
+    if (!reopens(live.mode, live.owner?.uid, mode)) return { ...idle, action: "RESTORED", change };
+    return { ...idle, action: "RESTORED", change: { ...change, reopens: true }, note: REOPENED };
   }
 
   private async toward(source: SourceRevision, live: FileInfo | undefined, idle: Step): Promise<Step> {

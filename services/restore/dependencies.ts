@@ -1,3 +1,6 @@
+import type { History } from "../history/history.js";
+import type { Store } from "../storage/objects/store.js";
+import type { Reserve } from "../volume/reserve.js";
 import type { Archive } from "../history/store/archive.js";
 import type { JobsDependencies } from "../jobs/dependencies.js";
 import type { JobAction } from "../jobs/job-rights.js";
@@ -26,12 +29,14 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Jo
   readonly archive: Archive;
   readonly journals: Journals;
   readonly heads: Heads;
+  readonly store: Store;
+  readonly reserve: Pick<Reserve, "growth">;
   readonly outcomes: Outcomes;
   /** Undefined without content rules. */
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
   /** A hold keeps retention from removing what a file or tree has held since a time, or holds in a snapshot. */
-  readonly history: {
+  readonly history: Pick<History, "compact" | "dropping" | "upgrade"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;
     captures(): Promise<readonly CapturedTree[]>;

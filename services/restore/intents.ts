@@ -27,10 +27,11 @@ export class Intents {
   }
 
   /** Throws PERMISSION_DENIED. A parent directory needs only the right to the path that it is made for. */
-  permit({ path, change, serves = path }: Step): void {
+  permit({ path, change, discards, serves = path }: Step): void {
     const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
     if (!change) return;
+    if (discards) dependencies.rights.demand(job, "administer", "");
     if (change.from || undo) dependencies.rights.demand(job, "read", change.from ?? serves);
     const isWrite =
       target !== undefined ||

@@ -1,9 +1,10 @@
 /** A restore job as the volume keeps it. All of it is stored as JSON. */
 
+import { fits, noRoomFor, type RestoreRoom } from "./room/refusal.js";
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
 import type { RestoreRequest } from "./request.js";
-import type { RestoreItem } from "./step.js";
+import type { Drop, RestoreItem } from "./step.js";
 
 export { hasEnded } from "../jobs/job.js";
 
@@ -34,6 +35,7 @@ export interface Remarks {
   /** A few of them. */
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
+  room?: RestoreRoom | undefined;
 }
 
 export type RestoreProgress = typeof NO_COUNTS &
@@ -41,6 +43,8 @@ export type RestoreProgress = typeof NO_COUNTS &
     state: RestoreState;
     currentPath: string;
     counting: boolean;
+    contentsDropped?: number;
+    bytesDropped?: number;
     ownersNotKept?: number;
     timesNotKept?: number;
     filesUnsteady?: number;
@@ -69,6 +73,7 @@ export interface JobLogEntry {
   /** The places of those steps in the plan. */
   readonly done: readonly number[];
   readonly items: readonly RestoreItem[];
+  readonly drops?: readonly Drop[];
 }
 
 export const FAILURES_MAX = 100;
@@ -92,7 +97,8 @@ export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
 
 /** Owners and times of directories do not count: without root, no second run could restore them. */
 function incomplete({ job, status }: JobView): jobs.Incomplete | undefined {
-  const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0 } = status.progress;
+  const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0, room } = status.progress;
+  if (room && !fits(room)) return { cause: "no_room", sentence: noRoomFor(job.request, room).message };
   const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
   if (filesFailed > 0) {
     const advice = "Remove the causes, then run it again to do what is left.";

@@ -1,3 +1,6 @@
+import { Fitting } from "./room/fitting.js";
+import { fits, noRoomFor } from "./room/refusal.js";
+import type { Reopening } from "./reopening.js";
 import { BATCH, collected, mapBatches } from "../model/batches.js";
 import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
@@ -27,14 +30,15 @@ import { type Sourced, withoutCovered, withoutNeeded } from "./waves.js";
 type Compared = Sourced & { readonly step: Step };
 type Outline = Omit<RestorePlan, "before">;
 
-/** Makes the plan of one job. Changes nothing. */
+/** Makes the plan of one job. Changes nothing but the modes of closed directories (`Reopening`). */
 export class Planner {
   /** Complete once `run` has returned. */
   remarks: Remarks = {};
   private examined = 0;
   private readonly intents: Intents;
-  private readonly directories: FoundDirectories;
-  private readonly hardLinks = new HardLinks();
+  private vanished: readonly FilePath[] = [];
+  private directories: FoundDirectories;
+  private hardLinks = new HardLinks();
   /** The times that the selected directories had. */
   private readonly times = new Map<FilePath, bigint>();
 
@@ -49,12 +53,16 @@ export class Planner {
     this.directories = new FoundDirectories(dependencies);
   }
 
-  async run(): Promise<RestorePlan> {
+  async run(reopening: Reopening): Promise<RestorePlan> {
     const { dryRun, tree, allowWriters, undo, archive } = this.job.request;
     this.demandRead();
-    const { steps, after } = await this.outline();
+    const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
-    if (dryRun) return { steps, after, before: [] };
+    const fitting = new Fitting(this.dependencies, this.job, this.stop);
+    const { room, batches, drops } = await fitting.run(steps, this.vanished, listed);
+    this.remarks.room = room;
+    if (dryRun) return { steps, after, drops, before: [] };
+    if (room && !fits(room)) throw noRoomFor(this.job.request, room);
     const { large, limits, history, volume } = this.dependencies;
     // Beside an older replica the links become copies, and each says so.
     if (steps.some(({ change }) => change?.hardLink)) await history.tryExactTrees(this.stop);
@@ -63,7 +71,8 @@ export class Planner {
     // An undo leases each path, an import holds its small files in memory, and on a network volume progress would stand still.
     const isBulk = tree && !undo && !archive && volume.kind === "local";
     return {
-      steps: hasTransactions ? await withTransactions(steps, limits.restoreGroupMin, isBulk) : steps,
+      steps: batches ?? (hasTransactions ? await withTransactions(steps, limits.restoreGroupMin, isBulk) : steps),
+drops,
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };
@@ -73,6 +82,20 @@ export class Planner {
   private demandRead(): void {
     const { path, tree, undo } = this.job.request;
     if (!undo || undo.by === "labels") this.dependencies.rights.demand(this.job, "read", path, tree);
+  }
+
+  /** Each round opens one level of directories. A stored plan gets no new steps from that. */
+  private async reopened(reopening: Reopening): Promise<Outline> {
+    const first = await this.outline();
+    let last = first;
+    while (await reopening.run(last.steps)) {
+      this.directories = new FoundDirectories(this.dependencies);
+      this.hardLinks = new HardLinks();
+      this.examined = 0;
+      last = await this.ofPoint();
+    }
+    const outline = this.job.request.planId ? first : last;
+    return { ...outline, steps: await reopening.applyTo(outline.steps) };
   }
 
   private async outline(): Promise<Outline> {
@@ -109,6 +132,7 @@ export class Planner {
     );
     const selected = await this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
     this.remarks = { ...selection.extra, pointNote: noteOn(point) };
+    this.vanished = selection.vanished;
     const compared = await withoutNeeded(await withoutCovered(selected));
     const parents = new Parents(past, request);
     const parentOf = (directory: FilePath) => parents.at(directory);

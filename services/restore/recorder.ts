@@ -2,10 +2,12 @@ import { Recorder } from "../jobs/recorder.js";
 import { SingleFlight } from "../model/serial.js";
 import { FAILURES_MAX, type JobLogEntry, type JobStatus, type RestoreProgress } from "./job.js";
 import type { RestoreRequest } from "./request.js";
-import { itemOf, type RestoreItem, type Step } from "./step.js";
+import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
 
 /** A runner waits for the log when it is this many steps ahead. That bounds what its successor has to find out. */
 export const UNLOGGED_MAX = 1_000;
+/** In one entry. Watchers get them in one message, and the audit trail in one entry. */
+const DROPS_MAX = 500;
 /** For the estimate, the change of a file takes as long as writing this much. */
 const FILE_BYTES = 128 * 1024;
 
@@ -22,6 +24,7 @@ const COUNTS = {
 export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   private readonly done: number[] = [];
   private readonly items: RestoreItem[] = [];
+  private readonly drops: Drop[] = [];
   private readonly catchingUp = new SingleFlight();
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
 
@@ -51,6 +54,15 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     }
   }
 
+  addDrop(drop: Drop): void {
+    this.drops.push(drop);
+  }
+
+  /** Waits until the log has all drops. */
+  async flushDrops(): Promise<void> {
+    while (this.drops.length > 0) await this.flush();
+  }
+
   /** Notes how much the transaction under way has staged. If it fails, the counts stay until its steps catch up. */
   staged(files: number, bytes: number): void {
     const { progress } = this;
@@ -72,11 +84,24 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
 
   protected override hasNews(): boolean {
     const hasMoved = (count: keyof RestoreProgress) => this.progress[count] !== this.status.progress[count];
-    return this.done.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
+    return this.done.length + this.drops.length > 0 || hasMoved("filesExamined") || hasMoved("filesProcessed");
+  }
+
+  /** Drops go first. A successor finds the drop of an open step again, and would miss that of a logged one. */
+  protected override entryOf(status: JobStatus): JobLogEntry {
+    if (this.drops.length === 0) return this.stepsEntryOf(status);
+    const drops = this.drops.slice(0, DROPS_MAX);
+    const { progress } = this.status;
+    const contentsDropped = (progress.contentsDropped ?? 0) + drops.length;
+    const bytesDropped = drops.reduce((sum, { sizeBytes }) => sum + sizeBytes, progress.bytesDropped ?? 0);
+    const entry =
+      this.drops.length > DROPS_MAX ? { status: { ...status, progress }, done: [], items: [] } : this.stepsEntryOf(status);
+    const counted = { ...entry.status.progress, contentsDropped, bytesDropped };
+    return { ...entry, drops, status: { ...entry.status, progress: counted } };
   }
 
   /** Only a step takes the job further: each runner examines the files anew. */
-  protected override entryOf(status: JobStatus): JobLogEntry {
+  private stepsEntryOf(status: JobStatus): JobLogEntry {
     const { done, items, status: before } = this;
     const progress = { ...status.progress, ...this.rates(), ...(status.endTimeMs && { remainingMs: undefined }) };
     const hasFailures = before.progress.filesFailed < Math.min(progress.filesFailed, FAILURES_MAX);
@@ -88,6 +113,9 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   protected override logged(entry: JobLogEntry): void {
     this.done.splice(0, entry.done.length);
     this.items.splice(0, entry.items.length);
+    this.drops.splice(0, entry.drops?.length ?? 0);
+    const { contentsDropped, bytesDropped } = entry.status.progress;
+    if (entry.drops) Object.assign(this.progress, { contentsDropped, bytesDropped });
     super.logged(entry);
   }
 

@@ -37,6 +37,8 @@ export interface RestoreRequest {
   readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
   /** The job takes no lease on its tree. */
   readonly allowWriters?: boolean;
+  /** The job may drop what other programs wrote after the point, if it does not fit otherwise. */
+  readonly makeRoom?: boolean;
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly overwrite: Overwrite;

@@ -1,18 +1,45 @@
+import { isFull, orFromReserve } from "../volume/spending.js";
+import { noRoomFor } from "./room/refusal.js";
 import { ulid } from "ulid";
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } from "./job.js";
 import type { RestoreRequest } from "./request.js";
-import type { RestoreItem, RestorePlan, Step } from "./step.js";
+import type { Drop, RestoreItem, RestorePlan, Step } from "./step.js";
 
 /** Steps in one file of a plan, so that reading it does not hold up other calls. */
 const PAGE = 5_000;
 
+/** A job that makes room has to run on a full volume (I20). Any other would only use up the reserve. */
+const withReserve = <T>({ request }: Job, write: () => Promise<T>): Promise<T> =>
+  request.makeRoom ? orFromReserve(write) : write();
+
+/** For a write without which the job changes nothing. */
+const beforeChanges = <T>(job: Job, write: () => Promise<T>): Promise<T> =>
+  withReserve(job, write).catch((error: unknown) => Promise.reject(isFull(error) ? noRoomFor(job.request) : error));
+
 /** The restore jobs on the volume, with their plans. */
 export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
-  constructor(volume: Volume) {
+  constructor(
+    volume: Volume,
+    /** Audits drops before the log has them. After a kill in between, they are audited twice. */
+    private readonly onDrops: (job: Job, drops: readonly Drop[]) => Promise<void> = async () => undefined,
+  ) {
     super(volume, RESTORES);
+  }
+
+  override create(job: Job): Promise<void> {
+    return beforeChanges(job, () => super.create(job));
+  }
+
+  override claimKey(job: Job): Promise<Job> {
+    return beforeChanges(job, () => super.claimKey(job));
+  }
+
+  override async append(job: Job, entry: JobLogEntry): Promise<boolean> {
+    if (entry.drops && !job.request.dryRun) await this.onDrops(job, entry.drops);
+    return await (entry.status.plan ? withReserve : beforeChanges)(job, () => super.append(job, entry));
   }
 
   async failures(job: Job, { failedIn }: JobStatus): Promise<RestoreItem[]> {
@@ -25,9 +52,13 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
   }
 
   /** The plan counts once an entry names it. */
-  async writePlan({ id }: Job, { steps, before, after }: RestorePlan): Promise<NonNullable<JobStatus["plan"]>> {
+  writePlan(job: Job, plan: RestorePlan): Promise<NonNullable<JobStatus["plan"]>> {
+    return beforeChanges(job, () => this.writePages(job, plan));
+  }
+
+  private async writePages({ id }: Job, { steps, before, after, drops = [] }: RestorePlan) {
     const name = `plan.${ulid()}`;
-    const pages = Math.ceil(Math.max(steps.length, before.length, after.length) / PAGE);
+    const pages = Math.ceil(Math.max(steps.length, before.length, after.length, drops.length) / PAGE);
     try {
       for (let page = 0; page < pages; page++) {
         const part = <Each>(all: readonly Each[]) => all.slice(page * PAGE, (page + 1) * PAGE);
@@ -35,6 +66,7 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
           steps: part(steps),
           before: part(before),
           after: part(after),
+drops: part(drops),
         });
       }
     } catch (error) {
@@ -60,6 +92,7 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
       steps: ([] as Step[]).concat(...pages.map(({ steps }) => steps)),
       before: pages.flatMap(({ before }) => before),
       after: pages.flatMap(({ after }) => after),
+drops: pages.flatMap(({ drops = [] }) => drops),
     };
   }
 }

@@ -1,3 +1,4 @@
+import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
@@ -15,7 +16,7 @@ import { type Job, requestIdOf, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
 import { failed, isFileState, left, type Step, type StepChange, stateOf, unowned } from "./step.js";
 import { inTransaction } from "./transactions.js";
-import { UNDO_TO } from "./undo-history.js";
+import { DROPPED, UNDO_TO } from "./undo-history.js";
 
 /** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
 const AGAIN_MS_MAX = 60_000;
@@ -54,7 +55,7 @@ export class Restoring {
       if (this.isEndedBy(error, signal)) throw error;
       if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
         return left(step, SOURCE_CHANGED);
-      if (isConflict(error)) return this.conflict(step);
+      if (isConflict(error)) return this.afterConflict(step, place, signal);
       const failure = failed(step, error);
       if (failure.error?.reason === "INTERNAL")
         this.dependencies.warn("a file of a restore failed", this.job.id, error);
@@ -75,8 +76,8 @@ export class Restoring {
     const { intents } = this;
     const ready = new Map<FilePath, TreeIntent>();
     const add = (step: Step, intent: Intent) => {
-      const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step.seen);
-      ready.set(step.path, inTransaction(guarded, this.labelsOf(step)));
+      const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step);
+      ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards: step.discards });
     };
     const others = await filterInSlices(steps, (step) => {
       if (this.blocked.has(step.serves ?? step.path) || !intents.allows(step)) return false;
@@ -100,6 +101,15 @@ export class Restoring {
       if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
         return origin;
     return undefined;
+  }
+
+  /** A capture changes the etag of the file that it stores. That is no change since the plan, and the file is kept now. */
+  private async afterConflict(step: Step, place: number, signal: AbortSignal): Promise<Step> {
+    const { volume, revisions } = this.dependencies;
+    const stat = await volume.peek(step.path).catch(() => undefined);
+    const head = stat && outsideEtagOf(stat) === step.seen ? await revisions.head(step.path) : undefined;
+    if (!head?.change.captured) return await this.conflict(step);
+    return await this.carryOut({ ...step, seen: etagOf(head.record.operation), discards: false }, place, signal);
   }
 
   private async conflict(step: Step): Promise<Step> {
@@ -150,7 +160,8 @@ export class Restoring {
       const requestId = requestIdOf(job, place);
       const { receipt } = await dependencies.submit({
         ...this.submission(requestId, standing, signal),
-        intents: [only],
+        intents: step.discards ? [] : [only],
+        ...(step.discards && { large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing } }),
         // The same for each runner, so that no step is made twice (I5).
         asked: [requestId, path],
         labels: this.labelsOf(step),
@@ -159,7 +170,7 @@ export class Restoring {
       return receipt.unowned?.has(path) ? unowned(done) : done;
     };
     if (change.switchText) return await submit(intent, undefined);
-    if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, seen), this.standing);
+    if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, step), this.standing);
     // No precondition says "empty", so a lease keeps writers out between the look and the removal.
     using lease = this.standing ? undefined : await dependencies.claim(job, path, signal);
     const live = await dependencies.files.peek(path);
@@ -168,15 +179,16 @@ export class Restoring {
     return await submit({ ...intent, mode: live?.mode }, this.standing ?? lease);
   }
 
-  private guarded(intent: Intent, seen: string | undefined): Intent {
-    if (intent.keepsDirectory || (!this.isGuarded && intent.kind !== "MAKE_DIRECTORY")) return intent;
+  private guarded(intent: Intent, { seen, discards }: Step): Intent {
+    if (intent.keepsDirectory || (!this.isGuarded && !discards && intent.kind !== "MAKE_DIRECTORY")) return intent;
     return isFileState(seen)
       ? { ...intent, precondition: { etag: seen, ifRevision: undefined } }
       : { ...intent, createOnly: true };
   }
 
-  labelsOf({ change }: Step): Submission["labels"] {
+  labelsOf({ change, discards }: Step): Submission["labels"] {
     const { id, request } = this.job;
+    if (discards) return { ...request.labels, [DROPPED]: id };
     return request.undo ? { ...request.labels, undo: id, [UNDO_TO]: String(change?.undoTo) } : request.labels;
   }
 

@@ -1,3 +1,5 @@
+import { Reclaiming } from "./room/reclaiming.js";
+import { Reopening } from "./reopening.js";
 import { drawFor } from "../access/call-memory.js";
 import { type Holding, permitOf } from "../access/shares.js";
 import { SnapshotNotFoundError } from "../errors/index.js";
@@ -40,6 +42,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   declare readonly recorder: RestoreRecorder;
   /** Watchers get each file soon after its change. */
   protected override readonly entryMsMax = 2_000;
+  private readonly reclaiming: Reclaiming;
   private plan: RestorePlan | undefined;
   /** The steps that are not done, by their place in the plan and in its order. */
   private open = new Map<number, Step>();
@@ -53,6 +56,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     private readonly share: () => number,
   ) {
     super(dependencies, new RestoreRecorder(dependencies.jobs, job, status), draining);
+    this.reclaiming = new Reclaiming(dependencies, this.recorder, this.stop);
   }
 
   protected async attempt() {
@@ -64,10 +68,14 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
-    const { after } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(drawn)));
-    if (job.request.dryRun) for (const [place, step] of this.open) await this.note(place, step, step);
-    else {
-      await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed));
+    const restoring = new Restoring(dependencies, job, lease, this.isResumed);
+    const { after } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(drawn, restoring)));
+    if (job.request.dryRun) {
+      for (const [place, step] of this.open) await this.note(place, step, step);
+      this.reclaiming.noteAll();
+    } else {
+      await this.carryOut(restoring);
+      await this.eraseRest();
       Object.assign(recorder.progress, await dateDirectories(dependencies, after));
     }
     const { filesFailed, filesLeft } = recorder.progress;
@@ -90,9 +98,19 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   }
 
   protected async summary(): Promise<Summary<JobLogEntry>> {
+    await this.recorder.flushDrops();
     // Before callers see the end. `Restores` repeats it until it works.
     await this.dependencies.history.release(this.job.id).catch(() => undefined);
     return { progress: { currentPath: "" } };
+  }
+
+  /** After a failed file, the revisions whose space no step has needed stay. All files are back without this. */
+  private async eraseRest(): Promise<void> {
+    if (this.recorder.progress.filesFailed > 0) return;
+    await this.reclaiming.erase().catch((error: unknown) => {
+      this.stop.throwIfAborted();
+      this.dependencies.warn("a restore has dropped less than it had planned", this.job.id, error);
+    });
   }
 
   /** Without the hold, a file fails if retention removes its revision meanwhile. That is no reason to restore none. */
@@ -115,13 +133,16 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       : undefined;
   }
 
-  private async makePlan(drawn: Holding): Promise<RestorePlan> {
+  private async makePlan(drawn: Holding, restoring: Restoring): Promise<RestorePlan> {
     const { progress } = this.recorder;
     const planner = new Planner(this.dependencies, this.job, this.stop, (examined) => {
       drawn.resize(examined);
       progress.filesExamined = Math.max(progress.filesExamined, examined);
     });
-    const plan = await planner.run();
+    const plan = await planner.run(new Reopening(restoring, this.stop)).finally(() => {
+      // Also for the refusal.
+      progress.room = planner.remarks.room;
+    });
     // An undo or a stored plan may have more steps than paths were examined.
     drawn.resize(plan.steps.length);
     const items = plan.steps.filter(({ serves }) => !serves);
@@ -133,7 +154,8 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     return plan;
   }
 
-  private async reopen({ steps }: RestorePlan): Promise<void> {
+  private async reopen({ steps, drops }: RestorePlan): Promise<void> {
+this.reclaiming.expect(drops);
     const open = new Map<number, Step>();
     await forEachInSlices(steps, (step, place) => open.set(place, step));
     this.open = open;
@@ -143,8 +165,12 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const { jobs } = this.dependencies;
     const plan = await jobs.readPlan(this.job.id);
     await this.reopen(plan);
-    for (let entry = this.recorder.status.entry; entry > 0; entry--)
-      for (const place of (await jobs.entry(this.job, entry)).done) this.open.delete(place);
+    for (let entry = this.recorder.status.entry; entry > 0; entry--) {
+      const { done, drops } = await jobs.entry(this.job, entry);
+      for (const place of done) this.open.delete(place);
+      this.reclaiming.skip(drops);
+    }
+    await this.reclaiming.noteErased();
     this.plan = plan;
     await this.reconcile();
   }
@@ -175,8 +201,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await eachOf(firstOpen(USUAL.steps), BATCH, async ([place, step]) => {
       if (!step.change) return;
       // A step with a damaged record stays open, and fails by itself.
-      const request = { identity, requestId: requestIdOf(job, place) };
-      const record = await dependencies.outcomes.find(request, step.path).catch(unlessPassing);
+      const request = { identity, requestId: requestIdOf(job, place), isRepeatable: true };
+      const search = step.discards ? dependencies.large.earlier(request) : dependencies.outcomes.find(request, step.path);
+      const record = await search.catch(unlessPassing);
       if (record) this.close(place, step, doneBy(step, record));
     });
   }
@@ -197,7 +224,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
         await this.carryOutTransaction(transacting, transaction, await openOf(part), signal, false);
         const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
         for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-          await this.carryOutWave(restoring, wave, signal);
+for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(restoring, batch, signal);
       }
     }
   }
@@ -213,6 +240,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     if (transaction === undefined || !steps[0]) return;
     this.stop.throwIfAborted();
     this.recorder.progress.currentPath = steps[0].path;
+    await this.reclaiming.before(steps);
     const results = await transacting.carryOut(transaction, steps, signal, isBulk);
     await forEachInSlices(
       placed,
@@ -258,6 +286,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private close(place: number, step: Step, result: Step): void {
     this.open.delete(place);
     if (result.error) this.dependencies.rights.failed(this.job, result.error, step.path);
+    this.reclaiming.noteDiscarded(result);
     this.recorder.add(place, step, result);
   }
 }

@@ -34,6 +34,8 @@ export class Selection {
   private readonly wanted = { directories: new Set<FilePath>(), files: new Set<FilePath>() };
   /** The files that did not exist at the point, and stay. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
+  /** With `makeRoom`: the paths that have revisions, and hold nothing both at the point and now. */
+  readonly vanished: FilePath[] = [];
 
   constructor(
     private readonly past: PastTree,
@@ -86,6 +88,7 @@ export class Selection {
     const plain = { target, source: undefined, ...(isInPlace && { found: { live } }) };
     switch (held.is) {
       case "nothing":
+        if (!live && this.request.makeRoom) this.vanished.push(path);
         if (!deleteExtra && isInPlace && tree && hasContent(live?.type)) this.noteExtra(path);
         // Only a capture proves that a directory was not there.
         if (!deleteExtra || !(hasContent(live?.type) || (live?.type === "directory" && isCaptured))) return undefined;

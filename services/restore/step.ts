@@ -28,6 +28,12 @@ export interface RestoreItem {
 export interface Step extends RestoreItem {
   /** What the plan expects at the path, as `stateOf` names it. Undefined when that does not matter. */
   readonly seen?: string | undefined;
+  /** The size of the file that the change replaces, if the planner had it at hand. */
+  readonly liveBytes?: number | undefined;
+  /** Set on a tight volume: the free space that the step needs while it runs. */
+  readonly roomBytes?: number;
+  /** As in `TreeIntent`. */
+  readonly discards?: boolean;
   /** Undefined when the path stays as it is. */
   readonly change?: StepChange | undefined;
   /** The path for which this step clears the way or makes a parent. Such a step is no item of its own. */
@@ -52,6 +58,8 @@ export interface StepChange {
   readonly mtimeNs?: string | undefined;
   /** With MAKE_DIRECTORY: the directory is there, and gets only `mode` and `rights`. */
   readonly keepsDirectory?: boolean;
+  /** With `keepsDirectory`: the service may not look into the directory until then. */
+  readonly reopens?: true;
   /** The path of the source revision, when that is another one. */
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */
@@ -76,6 +84,9 @@ export const blank = { revision: 0, sourceRevision: 0, sizeBytes: 0 };
 export const itemOf = ({
   seen: _seen,
   change: _change,
+  liveBytes: _liveBytes,
+  roomBytes: _roomBytes,
+  discards: _discards,
   serves: _serves,
   makesParent: _makesParent,
   group: _group,
@@ -107,6 +118,21 @@ export interface DirectoryState {
   readonly names?: string;
 }
 
+/** A content of another program that `--make-room` gives up. */
+export interface Drop {
+  readonly path: FilePath;
+  /** 0 for the live file, which is no revision. */
+  readonly revision: number;
+  readonly operation?: OperationId;
+  /** No revision follows it until the restore has changed the path. */
+  readonly isNewest?: boolean;
+  readonly sizeBytes: number;
+  /** What it takes in the history, or would. */
+  readonly savedBytes: number;
+  /** The more, the surer it is damage; 0 without any evidence. */
+  readonly signs: number;
+}
+
 /** All that a job will do. A dry run reports it, and any other job carries it out. */
 export interface RestorePlan {
   /** In the order of their waves. */
@@ -115,4 +141,5 @@ export interface RestorePlan {
   readonly before: readonly DirectoryState[];
   /** The times that directories get at the end. */
   readonly after: readonly DirectoryState[];
+  readonly drops?: readonly Drop[] | undefined;
 }

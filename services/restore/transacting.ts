@@ -55,17 +55,19 @@ export class Transacting {
     isBulk = false,
   ): Promise<Map<Step, Step>> {
     const { dependencies, restoring } = this;
-    const { restoreGroupMin } = dependencies.limits;
-    if (steps.length < restoreGroupMin || (isBulk ? this.rests.left : this.rests.left--) > 0) return new Map();
+    // A step that runs by itself stores its file twice, for which a tight volume has no room.
+    const isTight = steps[0]?.roomBytes !== undefined;
+    const stepsMin = isTight ? 1 : dependencies.limits.restoreGroupMin;
+    if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
     const intents = await this.intentsOf(steps);
     const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));
     const bytes = counted.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const onStaged = (share: number) => this.onStaged(Math.round(share * counted.length), Math.round(share * bytes));
-    for (let repeats = 0; intents.size >= restoreGroupMin; repeats++) {
+    for (let repeats = 0; intents.size >= stepsMin; repeats++) {
       let receipt: Receipt;
       try {
         receipt = await restoring.withRetries(
-          () => this.submit(transaction, [...intents.values()], signal, onStaged),
+          () => this.submit(transaction, [...intents.values()], signal, onStaged, isTight),
           signal,
           false,
         );
@@ -105,6 +107,7 @@ export class Transacting {
     intents: TreeIntent[],
     signal: AbortSignal,
     onStaged: (share: number) => void,
+isTight: boolean,
   ): Promise<Receipt> {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
@@ -116,7 +119,7 @@ export class Transacting {
     const onProgress = ({ stage, doneCount, pathCount }: LargeProgress): void => {
       if (stage !== "execute") return;
       // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
-      if (restoring.standing) clearTimeout(timer);
+      if (restoring.standing || isTight) clearTimeout(timer);
       if (doneCount > 0) onStaged(doneCount / pathCount);
     };
     const requestId = transactionIdOf(job, transaction);

@@ -22,7 +22,7 @@ const CHARACTER_BYTES = 64;
 export type Placed = readonly [place: number, step: Step];
 
 /** The steps of one phase follow each other in a plan, and may share a transaction in any number. */
-function phaseOf({ change, round = 0 }: Step): string | undefined {
+export function phaseOf({ change, round = 0 }: Step): string | undefined {
   if (!change || change.keepsDirectory || change.hardLink?.of || change.switchText) return undefined;
   return `${round} ${change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY" ? "clear" : "make"}`;
 }

@@ -1,3 +1,4 @@
+import { isJobId } from "../jobs/job-store.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
@@ -10,6 +11,9 @@ import type { Cause } from "./request.js";
 
 /** The label of a revision that an undo made: the number of the revision whose state it brings back, or 0 for none. */
 export const UNDO_TO = "undo-to";
+
+/** The label of a revision whose restore has dropped the live file: the id of that job. */
+export const DROPPED = "dropped";
 
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
 export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
@@ -56,6 +60,10 @@ function isCaused(info: RevisionInfo, cause: Cause): boolean {
   return Object.entries(cause.labels).every(([key, value]) => labels[key] === value);
 }
 
+/** Such a file is recorded as deleted. An undo must not take that for the state before the restore. */
+const wasDropped = ({ kind, record }: RevisionInfo): boolean =>
+  kind === "EXTERNAL_DELETE" && isJobId(record.labels[DROPPED] ?? "");
+
 function undoToOf(info: RevisionInfo): number | undefined {
   const label = info.record.labels[UNDO_TO] ?? "";
   if (isOutside(info) || !/^\d+$/.test(label)) return undefined;
@@ -98,7 +106,7 @@ export class UndoHistory {
     let expected = 0;
     let hasSelected = false;
     for await (const info of revisions.back(path, await revisions.head(path))) {
-      const each = info.kind === "LOST" ? removed(info.revision, "is lost") : revisionOf(info, cause);
+      const each = info.kind === "LOST" ? removed(info.revision, "is lost") : wasDropped(info) ? removed(info.revision, "was dropped to make room") : revisionOf(info, cause);
       if (each.revision < expected) found.set(expected, removed(expected));
       found.set(each.revision, each);
       expected = each.revision - 1;

@@ -11,7 +11,7 @@ import { digestOf } from "../storage/objects/store.js";
 import { type Head, ignoreDamage, outsideEtagOf, sameRights } from "../storage/protocol/heads.js";
 import { type Look, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/steady-read.js";
-import { type Direction, type Stat, unless, type Verdicts } from "../volume/volume.js";
+import { type Comeback, type Direction, type Stat, unless, type Verdicts } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** Up to this size a content is read at once, and stays in memory until it is packed. */
@@ -108,10 +108,10 @@ export class Bases {
   }
 
   /** As `Volume.dryRun`. */
-  dryRun(path: FilePath, direction: Direction): Promise<void> | undefined {
+  dryRun(path: FilePath, direction: Direction, comeback?: Comeback): Promise<void> | undefined {
     const ahead = this.ahead.get(path);
     if (ahead?.direction === direction && ahead.look?.isChangeable) return undefined;
-    return this.dependencies.volume.dryRun(path, direction, false, this.verdicts);
+    return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, comeback });
   }
 
   /**

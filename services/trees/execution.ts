@@ -98,7 +98,7 @@ export class Execution {
       if (!unit) return;
       staging.checkLinksBefore(unit);
       const { base, moved, origin } = unit;
-      const external = await lacking(base);
+      const external = intent.discards && !base.isHead ? undefined : await lacking(base);
       const movedExternal = await lacking(moved?.base);
       const holding = origin && ((origin === base ? external : movedExternal) ?? (await bases.holding(origin)));
       found[at] = { unit, external, movedExternal, holding };

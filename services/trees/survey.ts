@@ -11,7 +11,7 @@ import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { peekAnew } from "../read/query/tree.js";
-import type { Stat, Volume } from "../volume/volume.js";
+import type { Comeback, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
 import type { Bases, Coming, TreeBase } from "./bases.js";
@@ -43,6 +43,8 @@ export const asIntent = (intent: TreeIntent): Intent => intent as Intent;
 
 /** Checks each path of a transaction against what it holds: preconditions, types, and the rights of the service. */
 export class Survey {
+  private readonly quotas = new Map<number, number>();
+
   constructor(
     private readonly volume: Volume,
     private readonly intents: Intents,
@@ -85,11 +87,17 @@ export class Survey {
     const moved = leaving?.isMovedAway ? await this.removal(leaving) : undefined;
     if (!source) return await this.directory(intent, base, moved);
     const directoryBefore = base.stat && (await this.replaced(intent, base));
-    if (!isMissing) await this.bases.dryRun(path, "in");
+    if (!isMissing) await this.bases.dryRun(path, "in", this.comebackOf(intent));
     const origin = source.from === "held" ? await this.held(source) : source.from === "base" ? base : moved?.base;
     if (origin && !hasContent(origin.stat?.type))
       throw new PathNotPlainError({ path: origin.path, what: `${origin.stat?.type}` });
     return { intent, base, directoryBefore, place: undefined, moved, origin, keepsOldName: this.keepsOldName(intent) };
+  }
+
+  /** A new directory is refused below a project quota, since its files are not counted. A restore then makes it singly. */
+  private comebackOf({ kind, source }: TreeIntent): Comeback | undefined {
+    if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
+    return { sizeBytes: source.sizeBytes, quotas: this.quotas };
   }
 
   /** No host finds a file in a directory that has gone. */

@@ -1,9 +1,10 @@
+import { assertQuota, maySetProjects } from "./project-move.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
 import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
-import { codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
+import { type Comeback, codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
@@ -14,6 +15,7 @@ export interface PlannedRename {
   readonly directory: number;
   readonly control: number;
   readonly isGuarded?: boolean | undefined;
+  readonly comeback?: Comeback | undefined;
 }
 
 /**
@@ -39,8 +41,10 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   if (boundaries === "CephFS quotas" && (await crossesCephQuota(control, directory, path.split("/").length - 1)))
     throw refused("EXDEV", "another quota");
   const live = boundaries === "projects" && projectHolder(planned, found);
-  if (live && crossesProjects(direction, await projectOf(`/proc/self/fd/${control}/.`), await projectOf(live)))
-    throw refused("EXDEV", "another quota project");
+  if (!live || !crossesProjects(direction, await projectOf(`/proc/self/fd/${control}/.`), await projectOf(live)))
+    return;
+  if (direction === "out" || !planned.comeback || !maySetProjects()) throw refused("EXDEV", "another quota project");
+  await assertQuota(directory, planned.comeback);
 }
 
 /** All of an entry that `dryRun` looks at, but for its project. In one directory, kindred entries get the same verdict. */

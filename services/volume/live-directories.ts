@@ -1,3 +1,4 @@
+import { moveToProject } from "./project-move.js";
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/acl.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/path.js";
@@ -91,6 +92,19 @@ export class LiveDirectories {
       await this.lifts.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
     };
     return call().catch((refusal: unknown) => lifted(refusal).catch(naming(live[0]?.path)));
+  }
+
+  /** As `change`, for a rename or a link. A staged entry gets the quota project of its live directory where it needs that. */
+  async enter(call: () => Promise<void>, source: Name, target: Name, isMove: boolean): Promise<void> {
+    const attempt = () => this.change(call, isMove ? [source, target] : [target], isMove);
+    try {
+      await attempt();
+    } catch (error) {
+      const isStagedLocally = this.control === undefined && !("path" in source);
+      if (codeOf(error) !== "EXDEV" || !isStagedLocally || !(target instanceof HeldName)) throw error;
+      if (!(await moveToProject(source.at, target.directory))) throw error;
+      await attempt();
+    }
   }
 
   async locate(path: FilePath): Promise<HeldName> {

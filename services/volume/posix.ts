@@ -44,7 +44,7 @@ import {
   type Surveyed,
   USER,
   unless,
-  type Verdicts,
+  type DryRunOptions,
   type Volume,
   XATTR_BYTES_MAX,
   type Xattrs,
@@ -174,16 +174,16 @@ export class PosixVolume implements Volume {
     return this.directories.locateWithParents(path, isGuarded);
   }
 
-  async dryRun(path: FilePath, direction: Direction, isGuarded?: boolean, verdicts?: Verdicts): Promise<void> {
+  async dryRun(path: FilePath, direction: Direction, { verdicts, ...how }: DryRunOptions = {}): Promise<void> {
     if (verdicts && this.caches)
-      return await onceForKindred(verdicts, this.root, path, direction, () => this.dryRun(path, direction, isGuarded));
+      return await onceForKindred(verdicts, this.root, path, direction, () => this.dryRun(path, direction, how));
     if (await this.calls.isChangeable(this.root, path, this.controlDirectory, direction)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
-    if (!live) return this.dryRun(parentOf(path) as FilePath, direction, isGuarded);
+    if (!live) return this.dryRun(parentOf(path) as FilePath, direction, how);
     await using held = live;
     const boundaries = this.calls === cephCalls ? "CephFS quotas" : this.kind === "local" ? "projects" : undefined;
-    const planned = { path, direction, isGuarded, directory: held.directory, control: this.controlDirectory };
+    const planned = { path, direction, ...how, directory: held.directory, control: this.controlDirectory };
     await dryRun(planned, boundaries).catch(naming(path));
   }
 
@@ -261,11 +261,11 @@ export class PosixVolume implements Volume {
   }
 
   rename(source: Name, target: Name): Promise<void> {
-    return this.directories.change(() => this.calls.rename(source.at, target.at), [source, target], true);
+    return this.directories.enter(() => this.calls.rename(source.at, target.at), source, target, true);
   }
 
   link(source: Name, target: Name): Promise<void> {
-    return this.directories.change(() => this.calls.link(source.at, target.at), [target]);
+    return this.directories.enter(() => this.calls.link(source.at, target.at), source, target, false);
   }
 
   unlink(name: Name): Promise<void> {

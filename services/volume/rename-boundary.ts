@@ -14,6 +14,8 @@ import { codeOf, type Direction } from "./volume.js";
 const ioctl = libc.func("int ioctl(int fd, unsigned long request, _Out_ uint8_t *found)");
 /** It fills a struct fsxattr, which has the flags at offset 0 and the project id at 12. */
 const FS_IOC_FSGETXATTR = 0x801c581f;
+const FS_IOC_FSSETXATTR = 0x401c5820;
+const ioctlWith = libc.func("int ioctl(int fd, unsigned long request, const uint8_t *given)");
 const FSXATTR_BYTES = 28;
 const FS_XFLAG_PROJINHERIT = 0x200;
 
@@ -54,6 +56,16 @@ export async function projectOf(at: string): Promise<Project> {
   );
   await pool.close(fd).catch(() => undefined);
   return project;
+}
+
+/** Sets the project of an open file or directory. Throws EDQUOT. */
+export async function setProject(fd: number, { id, isInherited }: Project): Promise<void> {
+  const attributes = Buffer.alloc(FSXATTR_BYTES);
+  await callInPool(ioctl, fd, FS_IOC_FSGETXATTR, attributes);
+  const flags = attributes.readInt32LE(0) & ~FS_XFLAG_PROJINHERIT;
+  attributes.writeInt32LE(flags | (isInherited ? FS_XFLAG_PROJINHERIT : 0), 0);
+  attributes.writeUInt32LE(id, 12);
+  await callInPool(ioctlWith, fd, FS_IOC_FSSETXATTR, attributes);
 }
 
 /** Whether projects forbid the rename. `live` is the project of the live directory for "in", and of the file for "out". */

@@ -53,6 +53,18 @@ export class Reserve {
     return (await this.parts?.space.room())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Tells how much more the reserve will take once the volume is nearly full, and has a pack of `packBytes`. */
+  async growth(): Promise<(packBytes: number) => number> {
+    if (!this.parts) return () => 0;
+    const room = { ...(await this.parts.space.room()), freeBytes: 0 };
+    const heldBytes = await this.parts.spares.heldBytes();
+    const needed = this.neededBytes.emit();
+    return (packBytes) => {
+      const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, Math.max(packBytes, ...needed)));
+      return Math.max(0, slots.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) - heldBytes);
+    };
+  }
+
   /** Whether the volume is full, or nearly so. */
   async isPressed(): Promise<boolean> {
     const room = await this.parts?.space.room();

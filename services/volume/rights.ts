@@ -56,8 +56,8 @@ export const setAcl = (fd: number, kind: "access" | "default", acl: Uint8Array):
 
 /** The rights of the directory that `path` leads to. */
 export async function readRights(path: string): Promise<DirectoryRights> {
-  // "." is never a link, so both calls look at the same directory.
-  const at = `${path}/.`;
+  // With the slash all calls look at the same directory. Unlike "/.", it needs no right to enter that.
+  const at = `${path}/`;
   // A directory that the service may write and not read still takes new files.
   const reading = unless(["EACCES", "ERANGE"], xattrsAt(at));
   const [stats, acls, xattrs] = await allOf([pulse.watch(statOf(at)), readAcls(at), reading]);

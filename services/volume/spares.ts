@@ -120,6 +120,11 @@ export class Spares {
     return names.length === 0 ? undefined : () => allOf(names.map(remove));
   }
 
+  async heldBytes(): Promise<number> {
+    await this.look();
+    return [...this.held].reduce((sum, [name, sizeBytes]) => sum + (isDirectory(name) ? 0 : sizeBytes), 0);
+  }
+
   /** ext4 and btrfs hand out freed blocks only after the next commit. */
   commit(): Promise<void> {
     return this.volume.syncDirectory(this.volume.control(RESERVE));

@@ -31,6 +31,19 @@ export type Direction = "in" | "out";
 /** What `Volume.dryRun` has found out. Only it knows the keys. */
 export type Verdicts = Map<string, Promise<void>>;
 
+/** An entry that a restore or a rollback brings back. Only such an entry may enter a directory with a project quota. */
+export interface Comeback {
+  readonly sizeBytes: number;
+  /** What the earlier entries of the operation leave of each project's quota. `dryRun` fills it. */
+  readonly quotas?: Map<number, number>;
+}
+
+export interface DryRunOptions {
+  readonly isGuarded?: boolean | undefined;
+  readonly verdicts?: Verdicts | undefined;
+  readonly comeback?: Comeback | undefined;
+}
+
 export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
@@ -224,7 +237,7 @@ export interface Volume {
    * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and makes no name.
    * Calls with the same `verdicts` may share their questions about a directory.
    */
-  dryRun(path: FilePath, direction: Direction, isGuarded?: boolean, verdicts?: Verdicts): Promise<void>;
+  dryRun(path: FilePath, direction: Direction, options?: DryRunOptions): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
   removeEmpty(directories: readonly FilePath[]): Promise<void>;
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */

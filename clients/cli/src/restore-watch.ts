@@ -1,3 +1,4 @@
+import { showDropped } from "./restore-room.js";
 import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -8,7 +9,7 @@ import { msOf } from "./shown.js";
 export async function followJob(
   context: CommandContext,
   restoreId: string,
-  { label, ...options }: { readonly label: string; readonly cursor?: string; readonly notableOnly?: boolean },
+  { label, dryRun = false, ...options }: { readonly label: string; readonly dryRun?: boolean; readonly cursor?: string; readonly notableOnly?: boolean },
   onItem: (item: RestoreItem, cursor: string) => Promise<void>,
 ): Promise<RestoreProgress> {
   const { client, output, signal } = context;
@@ -20,6 +21,7 @@ export async function followJob(
       if (event.case === "item") await onItem(event.value, seen);
       if (event.case !== "progress") continue;
       last = event.value;
+      await showDropped(context, last, dryRun);
       await bar.update({
         ...countsOf(last),
         filesDone: Number(last.filesProcessed),

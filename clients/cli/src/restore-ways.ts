@@ -113,6 +113,7 @@ function refuseTreeOptions(path: string, flags: Flags): void {
     "--exclude": exclude,
     "--exclude-from": excludeFrom,
     "--delete-extra": deleteExtra,
+    "--make-room": flags.makeRoom,
     [`--overwrite ${overwrite}`]: overwrite.startsWith("if-"),
   }).find(([, value]) => value);
   if (given)

@@ -1,3 +1,4 @@
+import { confirmDrops, proposeMakeRoom, roomLines } from "./restore-room.js";
 import {
   RestoreAction,
   type RestoreItem,
@@ -26,6 +27,8 @@ export interface RestoreFlags extends PointFlags {
   readonly keepTimes?: boolean;
   readonly overwrite: RestoreOptions["overwrite"];
   readonly allowWriters?: boolean;
+  readonly makeRoom?: boolean;
+  readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly requestId?: string;
   readonly lockId?: string;
@@ -56,13 +59,41 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
     throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
   const path = volumePath(typed);
   const exclude = await treeExcludes(context, path, flags);
-  const start = (tree: boolean) =>
-    client.startRestore(path, { ...flags, tree, exclude, asOf: asOfFrom(flags)!, targetPath, signal });
-  const started = await start(path === "" || isAboutTree(flags)).catch((error: unknown) => {
-    if (error instanceof SafefileError && error.metadata.field === "tree") return start(true);
+  const start = (more: Partial<RestoreOptions>) => {
+    const options = { ...flags, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };
+    return client.startRestore(path, { ...options, tree: path === "" || isAboutTree(flags) }).catch((error: unknown) => {
+      if (!(error instanceof SafefileError && error.metadata.field === "tree")) throw error;
+      return client.startRestore(path, { ...options, tree: true });
+    });
+  };
+  const asks = flags.makeRoom && !flags.yes && !flags.dryRun;
+  const planId = asks ? await planWithDrops(context, start) : undefined;
+  if (planId) return await applyPlan(context, planId, flags);
+  let started: StartRestoreResponse | undefined;
+  try {
+    // Nobody was asked, so nothing may be dropped.
+    started = await start(asks ? { makeRoom: false } : {});
+    if (flags.makeRoom && !asks && !started.restore?.request?.makeRoom)
+      context.output.doubt(path, "this replica is too old for --make-room, and drops nothing");
+    await showStarted(context, started, flags);
+  } catch (error) {
+    await proposeMakeRoom(context, path, flags, started?.restoreId, error);
     throw error;
-  });
-  await showStarted(context, started, flags);
+  }
+}
+
+/** Lists what `--make-room` would drop. Returns the id of that plan; undefined if it drops nothing. */
+async function planWithDrops(
+  context: CommandContext,
+  start: (more: Partial<RestoreOptions>) => Promise<StartRestoreResponse>,
+): Promise<string | undefined> {
+  if (!context.output.isAttended)
+    throw new CliError("--make-room drops data for good. Nothing was done; try --dry-run, then give --yes.", EXIT.usage);
+  const { restoreId } = await start({ dryRun: true, requestId: undefined });
+  const last = await followJob(context, restoreId, { label: "plan", dryRun: true, notableOnly: true }, async () => {});
+  await checkFinished(context, restoreId, last);
+  if (last.room?.fits === false) checkComplete(restoreId, last, {});
+  return last.contentsDropped > 0n ? restoreId : undefined;
 }
 
 /** Whether an option is given that only a directory takes. */
@@ -73,10 +104,12 @@ const isAboutTree = ({ tree, include, exclude, excludeFrom, deleteExtra }: Resto
 export async function applyPlan(
   context: CommandContext,
   planId: string,
-  flags: Pick<RestoreFlags, "requestId" | "lockId" | "watch">,
+  flags: Pick<RestoreFlags, "requestId" | "lockId" | "watch" | "yes">,
 ): Promise<void> {
   const { client, signal } = context;
-  await showStarted(context, await client.startPlan(planId, { ...flags, signal }), flags);
+  const { requestId, lockId } = flags;
+  if (!flags.yes && context.output.isAttended) await confirmDrops(context, planId);
+  await showStarted(context, await client.startPlan(planId, { requestId, lockId, signal }), flags);
 }
 
 async function showStarted(
@@ -110,7 +143,7 @@ export async function watchRestore(
   const [notes, failures] = [new Reasons(), new Reasons()];
   let named = 0n;
   const notableOnly = !dryRun && !output.json;
-  const last = await followJob(context, restoreId, { label: "restore", cursor, notableOnly }, async (item, seen) => {
+  const last = await followJob(context, restoreId, { label: "restore", cursor, notableOnly, dryRun }, async (item, seen) => {
     const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
     const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
     await output.item(
@@ -124,10 +157,11 @@ export async function watchRestore(
   if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
+  for (const line of roomLines(last, dryRun)) output.note(line);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
-  if (hasChanges && !dryRun) output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
+  if (hasChanges && !dryRun && last.contentsDropped === 0n) output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
   await checkFinished(context, restoreId, last);
-  if (hasChanges && isPlan) output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
+  if (hasChanges && isPlan && last.room?.fits !== false) output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
   checkComplete(restoreId, last, {
     nothing_selected:
       "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",

@@ -153,6 +153,7 @@ export function progressDocument(progress: RestoreProgress) {
     ...(progress.timesNotKept > 0n && { timesNotKept: Number(progress.timesNotKept) }),
     ...(progress.filesExtra > 0n && { filesExtra: Number(progress.filesExtra), extraPaths: progress.extraPaths }),
     ...(progress.pointNote && { pointNote: progress.pointNote }),
+    ...restoreRoomDocument(progress),
     ...caveatsDocument(progress),
     bytesTotal: Number(progress.bytesTotal),
     bytesDone: Number(progress.bytesDone),
@@ -160,6 +161,13 @@ export function progressDocument(progress: RestoreProgress) {
     counting: progress.counting,
   };
 }
+
+const restoreRoomDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
+  ...(room && {
+    room: { neededBytes: Number(room.neededBytes), freeBytes: Number(room.freeBytes), keptBytes: Number(room.keptBytes), fits: room.fits },
+  }),
+  ...(contentsDropped > 0n && { contentsDropped: Number(contentsDropped), bytesDropped: Number(bytesDropped) }),
+});
 
 /** What a restore or an undo could not keep. */
 export function caveatsDocument(progress: RestoreProgress) {

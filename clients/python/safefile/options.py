@@ -121,6 +121,8 @@ class RestoreOptions(CallOptions, total=False):
     """Give the files the modification times that they had."""
     allow_writers: bool
     """Let other callers change the tree meanwhile. Files that they change are left alone and reported."""
+    make_room: bool
+    """If the restore does not fit otherwise, drop for good what other programs wrote after the point."""
     target_path: StrPath
     """Restore to this path and leave the original one alone."""
     lock_id: str | None

@@ -239,6 +239,7 @@ def start_restore(volume: str, path: StrPath, options: RestoreOptions) -> StartR
         as_of_snapshot=_snapshot_of(options),
         overwrite_policy=_policy_of(options.get("overwrite")),
         keep_times=options.get("keep_times", False),
+        make_room=options.get("make_room", False),
         allow_writers=options.get("allow_writers", False),
         include=texts(options.get("include", ())),
         exclude=texts(options.get("exclude", ())),

@@ -32,6 +32,11 @@ export interface RestoreOptions extends CallOptions {
   readonly overwrite?: keyof typeof POLICIES;
   /** Let other callers change the tree meanwhile. Files that they change are left alone and reported. */
   readonly allowWriters?: boolean;
+  /**
+   * If the restore does not fit otherwise, drop for good what other programs wrote after the point. Each progress lists
+   * that in `dropped`. Needs the right `administer`.
+   */
+  readonly makeRoom?: boolean;
   readonly include?: readonly string[];
   readonly exclude?: readonly string[];
   /** Delete files that did not exist at that time. A file that may have existed is left alone and reported. */
@@ -104,6 +109,7 @@ export function restoreRequest(
     point,
     overwritePolicy: policyOf(options.overwrite),
     allowWriters: options.allowWriters ?? false,
+    makeRoom: options.makeRoom ?? false,
     include: [...(options.include ?? [])],
     exclude: [...(options.exclude ?? [])],
     deleteExtra: options.deleteExtra ?? false,

@@ -1,3 +1,4 @@
+import { useSession } from "../data/session.js";
 import { useState } from "preact/hooks";
 import { overlaps } from "#coverage";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
@@ -28,8 +29,10 @@ export function RestoreForm({ args }: { args: Arguments }) {
   const all = useOffers("");
   const offered = { ...all, data: all.data?.filter(({ tree }) => overlaps(tree, typedPath(path))) };
   const [keepTimes, setKeepTimes] = useState(true);
+  const [makeRoom, setMakeRoom] = useState(false);
   const [way, setWay] = useState("replace");
   const [target, setTarget] = useState("");
+  const mayMakeRoom = useSession().mayAdminister && way !== "copy";
   const action = useAction(async () => {
     const targetPath = way === "copy" ? typedPath(target) : "";
     // To the service, an empty target means "in place".
@@ -41,6 +44,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
       deleteExtra: way === "exact",
       targetPath,
       keepTimes,
+      makeRoom: makeRoom && mayMakeRoom,
     });
   });
   return (
@@ -80,6 +84,14 @@ export function RestoreForm({ args }: { args: Arguments }) {
           </label>
         )}
         <KeepTimes isOn={keepTimes} onChange={setKeepTimes} />
+        {mayMakeRoom && (
+          <label class="switch">
+            <input type="checkbox" checked={makeRoom} onChange={(event) => setMakeRoom(event.currentTarget.checked)} />
+            <span>
+              Make room <small>If space is short, drops for good what other programs wrote since then.</small>
+            </span>
+          </label>
+        )}
         <Problem error={action.error} />
         <button type="submit" class="primary" aria-busy={action.isBusy}>
           Preview

@@ -1,3 +1,4 @@
+import { ConfirmDrops, type Drops, Dropped, noDrops, noteDrops, Room } from "./room.js";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "preact/hooks";
 import {
@@ -38,6 +39,7 @@ const ACTIONS = new Map<RestoreAction, { done: string; planned: string; tone: To
 interface Seen {
   cursor: string;
   progress?: RestoreProgress;
+  readonly drops: Drops;
   readonly items: ReadonlyMap<RestoreAction, Group<RestoreItem & Searchable>>;
 }
 
@@ -59,6 +61,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
   const isPreview = request?.dryRun ?? false;
   const [seen] = useState<Seen>(() => ({
     cursor: "",
+    drops: noDrops(),
     items: new Map(
       [...ACTIONS].map(([action, { planned, done, tone }]) => [action, groupOf(isPreview ? planned : done, tone)]),
     ),
@@ -69,6 +72,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
     ({ cursor, event }) => {
       seen.cursor = cursor;
       if (event.case === "progress") seen.progress = event.value;
+      if (event.case === "progress") noteDrops(seen.drops, event.value);
       if (event.case === "progress" && hasEnded(event.value.state)) onEnd();
       if (event.case === "item")
         addTo(seen.items.get(event.value.action), { ...event.value, key: searchKey(event.value.path) });
@@ -79,6 +83,8 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
   const isComplete = stream.state === "ended";
   const step = nextStep(restore);
   const action = useAction(async (requestId) => step?.run(requestId));
+  const [isAsking, setIsAsking] = useState(false);
+  const asks = step?.isChange && Boolean(restore.progress?.contentsDropped);
   const button = step && (
     <button
       key={step.text}
@@ -86,7 +92,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       class={step.isChange ? "primary" : undefined}
       disabled={step.isChange && !isComplete}
       aria-busy={action.isBusy}
-      onClick={action.run}
+      onClick={asks ? () => setIsAsking(true) : action.run}
     >
       {step.text}
     </button>
@@ -115,6 +121,9 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       )}
       {restore.progress && <Caveats progress={restore.progress} />}
       {restore.progress && <Progress progress={restore.progress} isPreview={isPreview} />}
+      <Room restore={restore} />
+      {isAsking && restore.progress && <ConfirmDrops progress={restore.progress} action={action} onClose={() => setIsAsking(false)} />}
+      {Boolean(restore.progress?.contentsDropped) && <Dropped drops={seen.drops} isPreview={isPreview} />}
       <Card title={isPreview ? "What would change" : "What changed"}>
         <Filtered
           groups={[...seen.items.values()]}
@@ -172,7 +181,7 @@ function nextStep({ restoreId, request, progress }: Restore) {
   if (!progress || !hasEnded(progress.state))
     return { text: "Cancel", run: async () => void (await recovery.cancelRestore({ restoreId })) };
   const changes = progress.filesRestored + progress.filesDeleted;
-  if (changes === 0n) return undefined;
+  if (changes === 0n || progress.room?.fits === false) return undefined;
   if (!request?.dryRun) {
     const undo = { path: request?.targetPath || request?.path, tree: request?.tree ?? true };
     return { text: "Undo…", run: () => preview({ ...undo, point: { case: "undo", value: { restoreId } } }) };

@@ -29,9 +29,14 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const onEntry = verdict.add.bind(verdict);
     for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {
       if ("summary" in event) {
-        const { summary, isGone: gone, room } = event;
+        const { summary, isGone: gone, room, outlook } = event;
         const judged = verdict.of(summary, gone, await on.history.snapshots());
-        const value = { ...toCounts(summary), ...judged, room: toRoom(room), gone, storedExclude };
+        const restorable = {
+          safe: judged.safe && outlook.directoriesUnrestorable === 0,
+          directoriesUnrestorable: BigInt(outlook.directoriesUnrestorable),
+          restoreWarnings: [...outlook.warnings],
+        };
+        const value = { ...toCounts(summary), ...judged, ...restorable, room: toRoom(room), gone, storedExclude };
         yield { event: { case: "summary", value } };
       } else yield { event: toEvent(event) };
     }

@@ -20,6 +20,7 @@ interface Said {
   readonly pinned?: boolean;
   readonly recursive?: boolean;
   readonly keepLive?: boolean;
+  readonly makeRoom?: boolean;
   readonly trustClock?: boolean;
   readonly dryRun?: boolean;
   readonly validateOnly?: boolean;
@@ -47,6 +48,7 @@ const NOTES: Readonly<Record<string, (request: Said) => string | undefined>> = {
     [revision ? `revision ${revision}` : "all revisions", recursive && "recursive", keepLive && "live files stay"]
       .filter(Boolean)
       .join(", "),
+  StartRestore: ({ makeRoom }) => (makeRoom ? "make room" : undefined),
   PinRevision: ({ pinned, revision }) => `${pinned ? "pin" : "unpin"} revision ${revision}`,
   ApplyRetention: ({ trustClock }) => (trustClock ? "trust the clock" : undefined),
   CreateSnapshot: ({ name }) => `snapshot ${name}`,

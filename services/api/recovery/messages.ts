@@ -1,3 +1,5 @@
+import { fits } from "../../restore/room/refusal.js";
+import type { Drop } from "../../restore/step.js";
 import { create, fromJson, type JsonValue } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "#gen/recovery_service_pb.js";
@@ -33,8 +35,9 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
   });
 }
 
-export function toProgress(view: JobView, rights: Rights): v1.RestoreProgress {
+export function toProgress(view: JobView, rights: Rights, drops: readonly Drop[] = []): v1.RestoreProgress {
   const { progress } = view.status;
+  const { room } = progress;
   const processed = (done: number, most = 0) => BigInt(hasEnded(view.status) ? done : Math.max(done, most));
   return create(RestoreProgressSchema, {
     ...toCompletion(RESTORES, view, rights),
@@ -61,6 +64,17 @@ export function toProgress(view: JobView, rights: Rights): v1.RestoreProgress {
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",
     counting: progress.counting,
+    room: room && {
+      neededBytes: BigInt(room.neededBytes),
+      freeBytes: BigInt(room.freeBytes),
+      keptBytes: BigInt(room.keptBytes),
+      fits: fits(room),
+    },
+    contentsDropped: BigInt(progress.contentsDropped ?? 0),
+    bytesDropped: BigInt(progress.bytesDropped ?? 0),
+    dropped: drops
+      .filter(({ path }) => rights.mayRead(path))
+      .map(({ path, revision, sizeBytes, signs }) => ({ path, revision: BigInt(revision), sizeBytes: BigInt(sizeBytes), damaged: signs > 0 })),
     filesExamined: BigInt(progress.filesExamined),
     filesPerSecond: progress.filesPerSecond,
     bytesPerSecond: progress.bytesPerSecond,

@@ -57,7 +57,7 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
 
 function* eventsOf(
   job: Job,
-  { status, items }: JobLogEntry,
+  { status, items, drops }: JobLogEntry,
   rights: Rights,
   notableOnly: boolean,
 ): Generator<WatchRestoreResponse> {
@@ -66,5 +66,5 @@ function* eventsOf(
   for (const [place, item] of items.entries())
     if ((!notableOnly || item.error || item.note) && rights.mayRead(item.path))
       yield at(place, { case: "item", value: toItem(item, rights) });
-  yield at(PLACES - 1, { case: "progress", value: toProgress({ job, status }, rights) });
+  yield at(PLACES - 1, { case: "progress", value: toProgress({ job, status }, rights, drops) });
 }

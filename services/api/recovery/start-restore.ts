@@ -166,6 +166,8 @@ async function readRestore(
   if (!tree && request.exclude.length > 0) refuse("exclude", "is allowed only with tree");
   if (request.deleteExtra && (!tree || target || overwrite === "never"))
     refuse("delete_extra", "is allowed only with tree, and not with target_path or NEVER");
+  if (request.makeRoom && (target || request.point.case === "undo"))
+    refuse("make_room", "is not allowed with target_path or undo");
   return {
     path,
     tree,
@@ -173,6 +175,7 @@ async function readRestore(
     exclude: await checkGlobs(request.exclude, "exclude"),
     overwrite,
     allowWriters: request.allowWriters,
+    makeRoom: request.makeRoom,
     deleteExtra: request.deleteExtra,
     keepTimes: request.keepTimes,
     target,

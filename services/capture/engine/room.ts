@@ -8,11 +8,13 @@ const LEFT_SHARE = 1 / 16;
 const LEFT_BYTES_MAX = 1024 ** 3;
 const LEFT_INODES = 256;
 
+export const leftBytesOf = (room: { sizeBytes: number }): number => Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes);
+
 export async function freeBytesOf(volume: Volume): Promise<number> {
   const room = await volume.space?.().room();
   if (!room) return Number.POSITIVE_INFINITY;
   if (room.inodesFree < Math.min(LEFT_INODES, LEFT_SHARE * room.inodes)) return 0;
-  return Math.max(0, Math.floor(room.freeBytes - Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes)));
+  return Math.max(0, Math.floor(room.freeBytes - leftBytesOf(room)));
 }
 
 export function noRoom(cause: unknown, what = "The volume is full."): VolumeFullError {

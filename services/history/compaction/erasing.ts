@@ -15,7 +15,7 @@ import type { Removals } from "../retention/removals.js";
 import type { Expired } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { Forgetting, type Lapse, type Needs } from "./forgetting.js";
-import { rewrite } from "./rewrite.js";
+import { type Rewrite, rewrite } from "./rewrite.js";
 import { noRoomFor, type Run } from "./steps.js";
 import type { Thrift } from "./thrift.js";
 
@@ -135,7 +135,7 @@ export class Erasing {
    * Removes packed revisions, one pack at a time. `find` names them by a manifest. None may be the newest of its path, and
    * a barrier must have passed that began after its successor had committed: then no journal builds on it (H11).
    */
-  async remove(find: (manifest: Manifest) => Promise<readonly Expired[]>): Promise<void> {
+  async remove(find: (manifest: Manifest) => Promise<readonly Expired[]>, keepers?: Rewrite["keepers"]): Promise<void> {
     const { dependencies, run } = this;
     const { throttle, nowMs } = run;
     await run.withRetries(async () => {
@@ -149,7 +149,7 @@ export class Erasing {
           const manifest = await run.manifest();
           const sources = manifest.packs.filter((pack) => pack.name === name);
           if (sources.length === 0) throw new OvertakenError();
-          const wanted = { sources, expired, isErasure: true, gathers: false, throttle, nowMs };
+          const wanted = { sources, expired, isErasure: true, keepers, gathers: false, throttle, nowMs };
           const { bytesFreed, replaced } = await run.pausablyUnder(manifest, () =>
             rewrite(dependencies, manifest, wanted),
           );

@@ -32,6 +32,8 @@ export interface Rewrite {
   readonly deferred?: Tally | undefined;
   /** The revisions go whatever the policies say, and may be one of the two of a change. */
   readonly isErasure?: boolean;
+  /** Leaves out of a manifest the holds and snapshots that do not keep `expired`. */
+  readonly keepers?: ((manifest: Manifest) => Manifest) | undefined;
   /** Paths to leave out without a gap. Only under an offer (forgetting.ts). */
   readonly forgotten?: ReadonlySet<FilePath>;
   /** Without it, any damage fails the rewrite. */
@@ -105,7 +107,7 @@ async function replace(
   const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin, throttle.signal);
   await publish(dependencies, [written], (before) => {
     const now = successorOf(before, generation);
-    assertStillExpired(now, isErasure ? now.policies : plan?.manifest.policies, expired);
+    assertStillExpired(wanted.keepers?.(now) ?? now, isErasure ? now.policies : plan?.manifest.policies, expired);
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
     const others = now.packs.filter(({ name }) => !names.has(name));
     const erasures = isErasure ? (now.erasures ?? 0) + 1 : now.erasures;

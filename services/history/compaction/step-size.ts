@@ -4,7 +4,7 @@ import type { Manifest } from "../manifest/manifest.js";
 /** How many segments of journals a step can pack. */
 export const SEGMENTS_IN_STEP = 4;
 /** What a step writes beside contents: tables, and the manifest. */
-const OVERHEAD = 1.125;
+export const OVERHEAD = 1.125;
 
 /** The most that the contents of one pack may take. A single change may be larger. */
 export const packBytesOf = ({ stepBytes }: { readonly stepBytes: number }): number => stepBytes / OVERHEAD;

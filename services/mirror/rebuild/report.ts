@@ -32,7 +32,4 @@ export const timeText = (timeMs: number): string => new Date(timeMs).toISOString
 export const many = (count: number, one: string, several = `${one}s`): string =>
   `${count.toLocaleString("en")} ${count === 1 ? one : several}`;
 
-export function sizeText(sizeBytes: number): string {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, sizeBytes)) / 10));
-  return power === 0 ? `${sizeBytes} B` : `${(sizeBytes / 1024 ** power).toFixed(1)} ${" KMGT"[power]}iB`;
-}
+export { sizeText } from "../../model/size-text.js";

@@ -249,7 +249,7 @@ export class Attempt implements AsyncDisposable {
     const published = this.publishOnLane({ by, live }, keepsBaton);
     if (!this.lifts) return published;
     return published.catch((error) =>
-      codeOf(error) === "EACCES" ? this.commitAlone(by, live) : Promise.reject(error),
+      ["EACCES", "EXDEV"].includes(codeOf(error) ?? "") ? this.commitAlone(by, live) : Promise.reject(error),
     );
   }
 

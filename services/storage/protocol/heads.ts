@@ -321,3 +321,4 @@ export const etagOf = (operation: OperationId): string => `"${operation}"`;
 export const externalEtagOf = (operation: OperationId): string => `"x-${operation}"`;
 export const outsideEtagOf = (stats: Stat): string =>
   `"x-${stats.inode.toString(36)}-${stats.sizeBytes.toString(36)}-${stats.mtimeNs.toString(36)}"`;
+export const isOutsideEtag = (etag: string): boolean => etag.startsWith('"x-');

@@ -5,7 +5,7 @@ import type { Content } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { hasContent, typeOfContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type Check, type Intent, isCreateOnly, isGuarded, stagesLink } from "../../model/operation-request.js";
+import { type Check, type Intent, isCreateOnly, stagesLink } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import {
@@ -33,7 +33,7 @@ import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, foundOf } from "./preconditions.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
-import { checkType, directionOf } from "./validate.js";
+import { checkType, directionOf, dryRunOptionsOf } from "./validate.js";
 
 export interface BackupLimits {
   readonly inlineBytesMax: number;
@@ -248,7 +248,7 @@ export class Backup {
     // which must not fail then, so it is tried here.
     const commitsFirst = !intent.source || stagesLink(intent) || locked.plan.operation.intents.length > 1;
     if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.look?.isChangeable)
-      await this.volume.dryRun(path, directionOf(intent), isGuarded(intent, locked.plan.operation));
+      await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     // Where the store has lost the bytes of the head, those of the live file are kept like a change from outside (I18).

@@ -4,7 +4,7 @@ import { forEachInSlices } from "../../model/event-loop.js";
 import { type Intent, isGuarded, type Operation } from "../../model/operation-request.js";
 import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { codeOf, type Direction, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
+import { codeOf, type Direction, type DryRunOptions, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
 import type { Contents } from "./contents.js";
 import { checkExpectedLink } from "./link-rule.js";
 import type { Plan } from "./plan.js";
@@ -53,7 +53,7 @@ export class Validate {
       if (!stats && needed) throw new PathNotFoundError({ path });
       if (stats) checkType(intent, stats);
       if (isLastStage && !intent.keepsDirectory)
-        await this.volume.dryRun(path, directionOf(intent), isGuarded(intent, operation));
+        await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, operation));
     } catch (error) {
       const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
       if (obstacle instanceof PathNotPlainError) {
@@ -68,6 +68,14 @@ export class Validate {
 
 export const directionOf = ({ kind, source }: Intent): Direction =>
   source || kind === "MAKE_DIRECTORY" ? "in" : "out";
+
+export function dryRunOptionsOf(intent: Intent, operation: Operation): DryRunOptions {
+  const { source } = intent;
+  const isRevision = source?.from === "revision";
+  const comesBack = operation.intents.length === 1 && (operation.isRestore || isRevision);
+  const comeback = comesBack ? { sizeBytes: isRevision ? source.sizeBytes : 0 } : undefined;
+  return { isGuarded: isGuarded(intent, operation), comeback };
+}
 
 /** These kinds treat a path as a whole. All others would be expected to change the file that a link leads to. */
 const FOR_LINKS: ReadonlySet<Intent["kind"]> = new Set(["DELETE", "MOVE", "COPY", "ROLLBACK", "RESTORE"]);

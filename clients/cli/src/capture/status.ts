@@ -52,6 +52,8 @@ export async function status(context: CommandContext, typed: string | undefined,
       protected: isProtected,
       ...(isJudged && { safe: summary.safe }),
       ...safety.document,
+      ...(summary.directoriesUnrestorable > 0n && { directoriesUnrestorable: Number(summary.directoriesUnrestorable) }),
+      ...(summary.restoreWarnings.length > 0 && { restoreWarnings: summary.restoreWarnings }),
     },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
     storedExclude.length > 0
@@ -63,6 +65,7 @@ export async function status(context: CommandContext, typed: string | undefined,
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,
+    ...summary.restoreWarnings.map((warning) => `${"WARNING".padEnd(16)}${shownName(warning)}`),
   );
   return check && !isProtected ? EXIT.unprotected : EXIT.ok;
 }

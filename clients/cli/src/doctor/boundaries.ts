@@ -30,7 +30,7 @@ export const renameBoundaries: Check = {
       const named = tops.slice(0, SHOWN_MAX).map(([at, why]) => `${path.relative(scratch.volume, at)} (${why})`);
       return warn(
         `${named.join(", ")}${tops.length > SHOWN_MAX ? ` and ${tops.length - SHOWN_MAX} more` : ""}`,
-        "No file can be renamed from .safefile into such a directory, so writes there are refused; serve it as a volume of its own.",
+        "No file can be renamed from .safefile into such a directory, so writes there are refused, and only a quota project takes restores; serve it as a volume of its own.",
       );
     }
     return isRead

@@ -74,6 +74,12 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
         return this;
     }
 
+    /** If the restore does not fit otherwise, drop for good what other programs wrote after the point. */
+    public RestoreOptions makeRoom(boolean value) {
+        request.setMakeRoom(value);
+        return this;
+    }
+
     /** Act under this lock of the caller. The job fails if the lock ends before it does. */
     public RestoreOptions lockId(String id) {
         request.setLockId(Failures.guard("lock_id", id));

@@ -1,0 +1,54 @@
+import { hasEntries } from "../model/acl.js";
+import { DIRECTORY_MODE } from "../model/operation-request.js";
+import { type FilePath, isBelow, parentOf } from "../model/path.js";
+import type { PastParts } from "../past/dependencies.js";
+import type { PathDifference } from "./engine/difference.js";
+
+/**
+ * Recognizes the directories that Safefile has made as parents. They have no revision, and need none: a restore makes
+ * them again in the same way.
+ */
+export class MadeParents {
+  private pager: ReturnType<PastParts["managed"]["pager"]> | undefined;
+  /** The last directory without any history below it. */
+  private untouched: string | undefined;
+
+  constructor(
+    private readonly parts: Pick<PastParts, "managed" | "volume" | "revisions">,
+    private readonly tree: FilePath | "",
+  ) {}
+
+  /** Takes the new directories of a walk, in its order. False where the index cannot tell. */
+  async has({ path, stat }: PathDifference): Promise<boolean> {
+    if (!stat || stat.owner.uid !== process.geteuid?.()) return false;
+    if (this.untouched !== undefined && isBelow(path, this.untouched)) return false;
+    try {
+      return (await this.hasChangeBelow(path)) && (await this.hasDefaultRights(path, stat.mode));
+    } catch {
+      return false;
+    }
+  }
+
+  private async hasChangeBelow(path: FilePath): Promise<boolean> {
+    this.pager ??= this.parts.managed.pager(this.tree);
+    const [first] = await (await this.pager)(`${path}/`, 1);
+    if (!first || !isBelow(first, path)) {
+      this.untouched = path;
+      return false;
+    }
+    const head = await this.parts.revisions.head(first);
+    return head !== undefined && !head.change.captured;
+  }
+
+  /** A mode or an ACL that was set by hand would not come back. */
+  private async hasDefaultRights(path: FilePath, mode: number): Promise<boolean> {
+    const { volume } = this.parts;
+    const own = await volume.rights(path);
+    const above = await volume.rights(parentOf(path) as FilePath | "");
+    if (!own || !above || own.sticky || own.xattrs || own.setgid !== above.setgid) return false;
+    if (own.owner.gid !== (above.setgid ? above.owner.gid : process.getegid?.())) return false;
+    if (Buffer.compare(own.defaultAcl, above.defaultAcl) !== 0) return false;
+    if (!hasEntries(above.defaultAcl)) return mode === DIRECTORY_MODE && !hasEntries(own.acl);
+    return Buffer.compare(own.acl, above.defaultAcl) === 0;
+  }
+}

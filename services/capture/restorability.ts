@@ -1,0 +1,66 @@
+import { type FilePath, parentOf } from "../model/path.js";
+import { sizeText } from "../model/size-text.js";
+import { historyOf } from "../volume/history-root.js";
+import { codeOf, type Volume } from "../volume/volume.js";
+import type { PathDifference } from "./engine/difference.js";
+
+const NAMED_MAX = 3;
+/** Entries of a directory lie between those of its subdirectories, so the recent ones are remembered. */
+const REMEMBERED_MAX = 100_000;
+
+const OBSTACLES: Readonly<Record<string, string>> = {
+  EACCES: "the service's user may not write there",
+  EPERM: "it is immutable, or is sticky and has files of another user",
+  EROFS: "it is read-only",
+  EXDEV: "it has its own quota, encryption or subvolume; serve it as a volume of its own",
+};
+
+/** What would keep a restore of a tree from working. */
+export interface RestoreOutlook {
+  readonly directoriesUnrestorable: number;
+  readonly warnings: readonly string[];
+}
+
+/** Finds out, during the walk of `status`, whether the files of a tree could be restored in place. */
+export class Restorability {
+  private readonly asked = new Set<string>();
+  private readonly named: string[] = [];
+  private refused = 0;
+  private sizeBytes = 0;
+
+  constructor(private readonly volume: Volume) {}
+
+  /** The first file of each directory stands for the others. */
+  async add({ path, type, state, sizeBytes, stat }: PathDifference): Promise<void> {
+    if (type === "directory" || state === "deleted") return;
+    this.sizeBytes += sizeBytes / (stat?.links || 1);
+    const directory = parentOf(path);
+    if (this.asked.has(directory)) return;
+    if (this.asked.size === REMEMBERED_MAX) this.asked.clear();
+    this.asked.add(directory);
+    const why = await this.obstacleAt(path);
+    if (why && ++this.refused <= NAMED_MAX) this.named.push(`files in ${directory || "."} cannot be restored: ${why}`);
+  }
+
+  /** `unstoredBytes` is what the next capture will take. */
+  async end(unstoredBytes: number): Promise<RestoreOutlook> {
+    const warnings = [...this.named];
+    if (this.refused > NAMED_MAX) warnings.push(`further directories like these: ${this.refused - NAMED_MAX}`);
+    const room = await historyOf(this.volume).space?.().room();
+    const freeBytes = Math.max(0, (room?.freeBytes ?? Number.POSITIVE_INFINITY) - unstoredBytes);
+    if (this.sizeBytes > freeBytes)
+      warnings.push(
+        `if all files were overwritten, a restore would need up to ${sizeText(Math.ceil(this.sizeBytes))} to keep ` +
+          `what it replaces, and would find ${sizeText(freeBytes)}; free some space, or count on \`restore --make-room\``,
+      );
+    return { directoriesUnrestorable: this.refused, warnings };
+  }
+
+  private obstacleAt(path: FilePath): Promise<string | undefined> {
+    return this.volume.dryRun(path, "in", { comeback: { sizeBytes: 0 } }).then(
+      () => undefined,
+      // The comparison reports a path that cannot be reached.
+      (error: unknown) => OBSTACLES[codeOf(error) ?? ""],
+    );
+  }
+}

@@ -1,0 +1,113 @@
+import { drawFor } from "../../access/call-memory.js";
+import { OWN_WORK } from "../../access/shares.js";
+import { keyOf, type RevisionId } from "../../model/loan.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { Maintenance } from "../compaction/maintenance.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { loansFrom, memberOf } from "../loans/borrowers.js";
+import { snapshotsWith } from "../manifest/keeping.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { changeIn } from "../packs/packed-change.js";
+import { protectionOf } from "../retention/retention.js";
+import { joined, lackingAlso } from "../snapshots/captured-states.js";
+import { type Named, select } from "./selection.js";
+
+/** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
+const RECORD_BYTES = 256;
+
+type Wanted = Omit<RevisionId, "operation"> & Partial<RevisionId>;
+
+/** The part of `restore --make-room` that is a purge: it removes revisions which the restore names. */
+export class StoredDrops {
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly run: Maintenance,
+    /** Passes a new barrier. */
+    private readonly settle: () => Promise<void>,
+    /** The hold of the restore itself. */
+    private readonly holdId: string,
+  ) {}
+
+  /** What the removal of each revision would free, by `keyOf`. It lacks those that have to stay. */
+  async weigh(wanted: readonly Wanted[]): Promise<Map<string, number>> {
+    if (wanted.length === 0) return new Map();
+    const { packs } = this.dependencies.archive;
+    await this.settle();
+    const heads = await this.headsOf(wanted);
+    return await this.run.steadily(async (manifest) => {
+      const free = await this.unprotected(manifest, heads, wanted);
+      const byKey = new Map(free.map((each) => [keyOf(each), each]));
+      const isFree = memberOf(free);
+      // The bytes of a delta base would only move to the revision that depends on them.
+      for (const { lender, borrower } of await loansFrom(packs, manifest, free))
+        if (!isFree(borrower)) byKey.delete(keyOf(lender));
+      const namedIn = (packed: Parameters<typeof changeIn>[0]) => {
+        const { path, revision, external } = changeIn(packed);
+        return byKey.get(keyOf({ path, revision: external ? revision - 1 : revision }));
+      };
+      const names = new Set(free.map(({ pack }) => pack));
+      const weights = new Map<string, number>();
+      for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
+        for (const [each, share] of await sharesOf(packs, pack, namedIn, this.run.signal))
+          weights.set(keyOf(each), Math.floor(Math.min(each.sizeBytes, share - RECORD_BYTES)));
+      return weights;
+    });
+  }
+
+  /** Removes those that nothing protects and that a later revision follows. It may break off anywhere. */
+  async erase(wanted: readonly Wanted[]): Promise<void> {
+    await this.settle();
+    const heads = await this.headsOf(wanted);
+    // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
+    await this.settle();
+    await this.run.erasing.remove(async (manifest) => {
+      const going = (await this.unprotected(manifest, heads, wanted)).filter(({ isLast }) => !isLast);
+      await this.markRestorePoints(going);
+      return going;
+    }, this.keepers);
+  }
+
+  /** Of all that keeps revisions, only the restore's own hold and the restore points of schedules give way. */
+  private readonly keepers = (manifest: Manifest): Manifest => ({
+    ...manifest,
+    holds: manifest.holds.filter(({ id }) => id !== this.holdId),
+    snapshots: manifest.snapshots?.filter(({ role }) => role?.is !== "restore point"),
+  });
+
+  private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
+    const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
+    const isProtected = protectionOf(this.keepers(manifest));
+    using drawn = drawFor(OWN_WORK, "purges");
+    const found: Named[] = [];
+    for (const head of heads) {
+      const target = { path: head.path, revision: 0, isRecursive: false };
+      const { named } = await select(this.dependencies, { ...manifest, pins: [] }, target, [head], this.run.throttle);
+      for (const each of named)
+        if (operations.get(keyOf(each)) === each.operation && !isProtected(each)) drawn.resize(found.push(each));
+    }
+    return found;
+  }
+
+  private async headsOf(wanted: readonly Wanted[]): Promise<HeadEntry[]> {
+    const heads: HeadEntry[] = [];
+    for (const path of new Set(wanted.map((each) => each.path))) {
+      const head = await this.dependencies.archive.headOf(path);
+      if (head) heads.push(head);
+    }
+    return heads;
+  }
+
+  /** A restore point keeps its other files, and must not look whole. */
+  private async markRestorePoints(going: readonly Named[]): Promise<void> {
+    await this.dependencies.archive.manifests.update(async (now) => {
+      const snapshots = [];
+      for (const snapshot of now.snapshots ?? []) {
+        const alone = { ...now, snapshots: [snapshot] };
+        const isPoint = snapshot.role?.is === "restore point";
+        const lost = isPoint ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
+        snapshots.push(await lackingAlso(snapshot, joined(lost.map(({ path }) => path))));
+      }
+      return snapshots.some((each, at) => each !== now.snapshots?.[at]) ? { ...now, snapshots } : undefined;
+    });
+  }
+}

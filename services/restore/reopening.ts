@@ -1,0 +1,54 @@
+import { hash } from "node:crypto";
+import { BATCH } from "../model/batches.js";
+import { eachOf } from "../model/each.js";
+import { mapInSlices } from "../model/event-loop.js";
+import type { FilePath } from "../model/path.js";
+import { hasCapability } from "../volume/capabilities.js";
+import type { Restoring } from "./restoring.js";
+import { itemOf, type Step } from "./step.js";
+
+const LIST_AND_ENTER = 0o500;
+/** The request ids of these steps have a number that no place in a plan reaches. */
+const PLACE_MIN = 2 ** 48;
+
+export const REOPENED =
+  "The service may not look into it, so a dry run cannot list what is below. The restore gives it its mode first.";
+
+/** Whether the mode `wanted` lets the service into a directory of its own user that `mode` has closed. */
+export const reopens = (mode: number, uid: number | undefined, wanted: number): boolean =>
+  !hasCapability("DAC_OVERRIDE") &&
+  uid === process.geteuid?.() &&
+  (mode & LIST_AND_ENTER) !== LIST_AND_ENTER &&
+  (wanted & LIST_AND_ENTER) === LIST_AND_ENTER;
+
+/**
+ * Gives closed directories their modes back, as after `chmod -R 644`. No plan sees what is in them, so this comes before
+ * the plan counts, one level at a time.
+ */
+export class Reopening {
+  private readonly results = new Map<FilePath, Step>();
+
+  constructor(
+    private readonly restoring: Restoring,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** Carries out those of `steps` that open a directory. False if there was none that it had not tried. */
+  async run(steps: readonly Step[]): Promise<boolean> {
+    const closed = steps.filter(({ path, change }) => change?.reopens && !this.results.has(path));
+    await eachOf(closed, BATCH, async (step) => {
+      const place = PLACE_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
+      this.results.set(step.path, await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal));
+    });
+    return closed.length > 0;
+  }
+
+  /** `steps`, in which those directories have their results and need no further change. */
+  async applyTo(steps: readonly Step[]): Promise<readonly Step[]> {
+    if (this.results.size === 0) return steps;
+    return await mapInSlices(steps, (step) => {
+      const result = this.results.get(step.path);
+      return result ? itemOf(result) : step;
+    });
+  }
+}

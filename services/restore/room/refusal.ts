@@ -1,0 +1,30 @@
+import { VolumeFullError } from "../../errors/index.js";
+import { sizeText } from "../../model/size-text.js";
+import type { RestoreRequest } from "../request.js";
+
+/** What a plan needs of the disk that has the least to spare. */
+export interface RestoreRoom {
+  /** The most that it takes at any moment. */
+  readonly neededBytes: number;
+  readonly freeBytes: number;
+  /** What the replaced files take as new revisions. */
+  readonly keptBytes: number;
+}
+
+export const fits = ({ neededBytes, freeBytes }: RestoreRoom): boolean => neededBytes <= freeBytes;
+
+/** The refusal of a job that does not fit. Without `room`, the volume is too full even for its plan. */
+export function noRoomFor({ makeRoom, undo, archive, target }: RestoreRequest, room?: RestoreRoom): VolumeFullError {
+  const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
+  const dropping = ", or restore with --make-room, which drops what other programs wrote after the point";
+  const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
+  const adviceFor = (amount: string) => `free ${amount} and try again${mayMakeRoom ? dropping : ""}`;
+  if (!room) return new VolumeFullError(undefined, "The volume is full.", metadata, adviceFor("some space"));
+  const { neededBytes, freeBytes, keptBytes } = room;
+  const what = [
+    `The job needs ${sizeText(neededBytes)} of free space${makeRoom ? " even after all that it may drop" : ""},`,
+    `and the volume has ${sizeText(freeBytes)}.`,
+    ...(keptBytes > 0 ? [`Keeping the files that it replaces takes ${sizeText(keptBytes)}.`] : []),
+  ];
+  return new VolumeFullError(undefined, what.join(" "), metadata, adviceFor(sizeText(neededBytes - freeBytes)));
+}

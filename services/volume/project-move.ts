@@ -1,0 +1,84 @@
+/**
+ * Lets a staged entry enter a directory with a project quota, which takes only inodes of its own project
+ * (rename-boundary.ts). The owner of an inode may change its project, and the kernel charges the quota then.
+ */
+import { randomUUID } from "node:crypto";
+import { constants, readFileSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
+import { readEntries } from "./live-entries.js";
+import { callInPool, libc, OPEN_PLAIN } from "./native.js";
+import { pool, statfs } from "./pool.js";
+import { pulse } from "./pulse.js";
+import { projectOf, setProject } from "./rename-boundary.js";
+import { steady } from "./steady.js";
+import { makeLink, readLink } from "./symlinks.js";
+import type { Comeback, Stat } from "./volume.js";
+
+const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
+const AT_FDCWD = -100;
+const RENAME_EXCHANGE = 2;
+const OWNER_READS = 0o400;
+
+/** The kernel changes projects only in the first user namespace, which maps all users. */
+export function maySetProjects(): boolean {
+  try {
+    return /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));
+  } catch {
+    // A kernel without user namespaces lacks the file.
+    return true;
+  }
+}
+
+/** Throws EDQUOT unless the project of an open directory has room. For such a directory, statfs shows the quota. */
+export async function assertQuota(directory: number, { sizeBytes, quotas }: Comeback): Promise<void> {
+  const at = `/proc/self/fd/${directory}/.`;
+  const { id } = await projectOf(at);
+  const { bavail, bsize } = await statfs(at);
+  const leftBytes = (quotas?.get(id) ?? bavail * bsize) - bsize * Math.ceil(sizeBytes / bsize);
+  quotas?.set(id, leftBytes);
+  if (leftBytes < 0) throw Object.assign(new Error("EDQUOT: the project's quota is used up"), { code: "EDQUOT" });
+}
+
+/** Gives the control name `staged`, with all below it, the project of an open directory. False if that has none. */
+export async function moveToProject(staged: string, directory: number): Promise<boolean> {
+  const { id, isInherited } = await projectOf(`/proc/self/fd/${directory}/.`);
+  if (!isInherited || !maySetProjects()) return false;
+  const stat = await steady.lstat(staged);
+  await (stat.type === "symlink" ? remakeLink(staged, stat, id) : assign(staged, id, true));
+  return true;
+}
+
+/** The top comes last, so that the next attempt after a kill is refused again, and does the rest. */
+async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
+  const { type, mode, specialBits = 0 } = await steady.lstat(at);
+  if (type !== "file" && type !== "directory") return;
+  const isShut = type === "file" && !(mode & OWNER_READS);
+  if (isShut) await pool.chmod(at, mode | specialBits | OWNER_READS);
+  const fd = await pool.open(at, constants.O_RDONLY | OPEN_PLAIN);
+  try {
+    if (type === "directory") for (const { name } of await readEntries(at)) await assign(`${at}/${name}`, id, handsOn);
+    await setProject(fd, { id, isInherited: handsOn && type === "directory" });
+    // XFS clears the setuid and setgid bits in that call.
+    if (type === "file" && (isShut || specialBits)) await pool.fchmod(fd, mode | specialBits);
+  } finally {
+    await pool.close(fd);
+  }
+}
+
+/** A link cannot be opened, so a new one inherits the project. The exchange fails if a rival has taken `staged` (I3). */
+async function remakeLink(staged: string, stat: Stat, id: number): Promise<void> {
+  const target = await readLink(staged);
+  if (!target) return;
+  const [, control, incarnation] = /^(\/proc\/self\/fd\/\d+)\/(?:.*?([0-9A-Z]{26}))?/.exec(staged) ?? [];
+  // After a kill, the sweep removes this name with the others of that incarnation.
+  const scratch = `${control}/fenced/${incarnation}.${randomUUID()}`;
+  await pulse.watch(mkdir(scratch, 0o700));
+  try {
+    await assign(scratch, id, true);
+    await makeLink(`${scratch}/link`, target, stat);
+    await assign(scratch, id, false);
+    await callInPool(renameat2, AT_FDCWD, staged, AT_FDCWD, `${scratch}/link`, RENAME_EXCHANGE);
+  } finally {
+    await pulse.watch(rm(scratch, { recursive: true, force: true }));
+  }
+}
