@@ -1,12 +1,12 @@
-import type { PastParts } from "../past/dependencies.js";
-import { MadeParents } from "./made-parents.js";
-import { Restorability, type RestoreOutlook } from "./restorability.js";
 import type { FilePath } from "../model/path.js";
+import type { PastParts } from "../past/dependencies.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { type CaptureRoom, roomFor } from "./engine/room.js";
 import { Fold, type StatusEntry } from "./fold.js";
 import { isGone } from "./gone.js";
+import { MadeParents } from "./made-parents.js";
 import { type Problem, problemOf } from "./problems.js";
+import { Restorability, type RestoreOutlook } from "./restorability.js";
 
 const PROGRESS_MS = 1_000;
 
@@ -28,13 +28,21 @@ export type StatusEvent =
   | { readonly entry: StatusEntry }
   | { readonly problem: Problem }
   | { readonly progress: StatusCounts }
-  | { readonly summary: StatusCounts; readonly room: CaptureRoom; readonly isGone: boolean; readonly outlook: RestoreOutlook };
+  | {
+      readonly summary: StatusCounts;
+      readonly room: CaptureRoom;
+      readonly isGone: boolean;
+      readonly outlook: RestoreOutlook;
+    };
 
 const noneOfEach = (): Record<Kind, number> => ({ new: 0, changed: 0, deleted: 0, failed: 0, skipped: 0 });
 
 /** Tells what a capture would store, and changes nothing. */
 export class Status {
-  constructor(private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume"> & Pick<PastParts, "managed" | "revisions">) {}
+  constructor(
+    private readonly dependencies: Pick<CaptureJobDependencies, "captures" | "volume"> &
+      Pick<PastParts, "managed" | "revisions">,
+  ) {}
 
   async *of({ fold: isFolded, entriesMax, onEntry, ...scope }: StatusRequest): AsyncGenerator<StatusEvent> {
     const { captures, volume } = this.dependencies;

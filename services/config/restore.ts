@@ -13,7 +13,7 @@ export const restoreSettings = {
     64,
     1,
     1_001,
-    "From so many changes on, a restore, import or undo makes them by large transactions. With 1,001 it never does.",
+    "From so many changes on, a restore, import or undo makes them by large transactions. With 1,001 it does so only when space is short.",
   ),
   capturesMax: number(
     8,

@@ -1,4 +1,3 @@
-import { StoredDrops } from "./purge/stored-drops.js";
 import { OWN_WORK, Shares } from "../access/shares.js";
 import { BackupVersionError, LimitExceededError, OlderReplicaError, SnapshotNotFoundError } from "../errors/index.js";
 import type { CapturedTree } from "../model/captured-state.js";
@@ -31,6 +30,7 @@ import type { Packs } from "./packs/packs.js";
 import { prune, type Retained, type RetentionRequest, retained } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
+import { StoredDrops } from "./purge/stored-drops.js";
 import { isCarried } from "./retention/carried-policies.js";
 import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";

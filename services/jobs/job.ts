@@ -77,7 +77,14 @@ export interface JobView<Request = JobRequest, Entry extends JobLogEntry = JobLo
 
 /** Why a job that has ended has not done all. errors.proto lists the causes. */
 export interface Incomplete {
-  readonly cause: "cancelled" | "failed" | "paths_failed" | "paths_left" | "hard_links_not_kept" | "nothing_selected" | "no_room";
+  readonly cause:
+    | "cancelled"
+    | "failed"
+    | "paths_failed"
+    | "paths_left"
+    | "hard_links_not_kept"
+    | "nothing_selected"
+    | "no_room";
   /** It names no path, since a caller may follow a job without the right to read all of its paths. */
   readonly sentence: string;
 }

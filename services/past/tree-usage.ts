@@ -2,6 +2,7 @@ import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
 import { keyOf } from "../history/heads/entry.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { changeIn, externalOf } from "../history/packs/packed-change.js";
+import { mayName, sharesOf } from "../history/store/pack-shares.js";
 import { storeBytesOf } from "../history/usage.js";
 import { OvertakenError } from "../history/writers/new-pack.js";
 import type { Content } from "../model/content.js";
@@ -12,7 +13,6 @@ import type { PathChange } from "../model/record.js";
 import { objectNameOf } from "../storage/objects/store.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { statsOf } from "./live-stats.js";
-import { mayName, sharesOf } from "./pack-shares.js";
 import { isObstacle, type Node, TreeWalk } from "./tree-walk.js";
 
 export const ROWS_MAX = 250_000;

@@ -1,4 +1,3 @@
-import { REOPENED, reopens } from "./reopening.js";
 import { NO_ACL } from "../model/acl.js";
 import { sameAcl, sameBytes, sameSpecialBits, sameXattrs, specialBitsFor } from "../model/content.js";
 import { allOf } from "../model/each.js";
@@ -15,6 +14,7 @@ import { hasRights, whyNotInPlace } from "./directory.js";
 import type { HardLinks } from "./hard-links.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
+import { REOPENED, reopens } from "./reopening.js";
 import type { Selected } from "./selection.js";
 import { failed, left, marked, type Step, type StepChange, stateOf, unowned } from "./step.js";
 

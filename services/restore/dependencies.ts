@@ -1,6 +1,4 @@
 import type { History } from "../history/history.js";
-import type { Store } from "../storage/objects/store.js";
-import type { Reserve } from "../volume/reserve.js";
 import type { Archive } from "../history/store/archive.js";
 import type { JobsDependencies } from "../jobs/dependencies.js";
 import type { JobAction } from "../jobs/job-rights.js";
@@ -13,7 +11,9 @@ import type { Snapshot } from "../model/snapshot.js";
 import type { PastParts } from "../past/dependencies.js";
 import type { Outcomes } from "../read/query/outcomes.js";
 import type { Journals } from "../storage/journal/journals.js";
+import type { Store } from "../storage/objects/store.js";
 import type { Heads } from "../storage/protocol/heads.js";
+import type { Reserve } from "../volume/reserve.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";

@@ -1,9 +1,9 @@
 /** A restore job as the volume keeps it. All of it is stored as JSON. */
 
-import { fits, noRoomFor, type RestoreRoom } from "./room/refusal.js";
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
 import type { RestoreRequest } from "./request.js";
+import { fits, noRoomFor, type RestoreRoom } from "./room/refusal.js";
 import type { Drop, RestoreItem } from "./step.js";
 
 export { hasEnded } from "../jobs/job.js";

@@ -1,6 +1,3 @@
-import { Fitting } from "./room/fitting.js";
-import { fits, noRoomFor } from "./room/refusal.js";
-import type { Reopening } from "./reopening.js";
 import { BATCH, collected, mapBatches } from "../model/batches.js";
 import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
@@ -20,6 +17,9 @@ import type { Job, Remarks } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import { Parents } from "./parents.js";
 import { switchSteps, withSwitchFirst } from "./release-switch.js";
+import { type Reopening, withoutListingErrors } from "./reopening.js";
+import { Fitting } from "./room/fitting.js";
+import { fits, noRoomFor } from "./room/refusal.js";
 import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
@@ -61,7 +61,7 @@ export class Planner {
     const fitting = new Fitting(this.dependencies, this.job, this.stop);
     const { room, batches, drops } = await fitting.run(steps, this.vanished, listed);
     this.remarks.room = room;
-    if (dryRun) return { steps, after, drops, before: [] };
+    if (dryRun) return { steps: withoutListingErrors(steps), after, drops, before: [] };
     if (room && !fits(room)) throw noRoomFor(this.job.request, room);
     const { large, limits, history, volume } = this.dependencies;
     // Beside an older replica the links become copies, and each says so.
@@ -72,7 +72,7 @@ export class Planner {
     const isBulk = tree && !undo && !archive && volume.kind === "local";
     return {
       steps: batches ?? (hasTransactions ? await withTransactions(steps, limits.restoreGroupMin, isBulk) : steps),
-drops,
+      drops,
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };

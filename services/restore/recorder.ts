@@ -95,7 +95,9 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     const contentsDropped = (progress.contentsDropped ?? 0) + drops.length;
     const bytesDropped = drops.reduce((sum, { sizeBytes }) => sum + sizeBytes, progress.bytesDropped ?? 0);
     const entry =
-      this.drops.length > DROPS_MAX ? { status: { ...status, progress }, done: [], items: [] } : this.stepsEntryOf(status);
+      this.drops.length > DROPS_MAX
+        ? { status: { ...status, progress }, done: [], items: [] }
+        : this.stepsEntryOf(status);
     const counted = { ...entry.status.progress, contentsDropped, bytesDropped };
     return { ...entry, drops, status: { ...entry.status, progress: counted } };
   }

@@ -5,7 +5,7 @@ import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
 import { hasCapability } from "../volume/capabilities.js";
 import type { Restoring } from "./restoring.js";
-import { itemOf, type Step } from "./step.js";
+import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
 /** The request ids of these steps have a number that no place in a plan reaches. */
@@ -20,6 +20,13 @@ export const reopens = (mode: number, uid: number | undefined, wanted: number): 
   uid === process.geteuid?.() &&
   (mode & LIST_AND_ENTER) !== LIST_AND_ENTER &&
   (wanted & LIST_AND_ENTER) === LIST_AND_ENTER;
+
+/** A directory that the job will open is no failure of its dry run, although it could not be listed. */
+export function withoutListingErrors(steps: readonly Step[]): readonly Step[] {
+  const closed = new Set(steps.flatMap(({ path, change }) => (change?.reopens ? path : [])));
+  if (closed.size === 0) return steps;
+  return steps.map((step) => (step.error && closed.has(step.path) ? left({ ...step, error: undefined }, REOPENED) : step));
+}
 
 /**
  * Gives closed directories their modes back, as after `chmod -R 644`. No plan sees what is in them, so this comes before
@@ -47,7 +54,7 @@ export class Reopening {
   async applyTo(steps: readonly Step[]): Promise<readonly Step[]> {
     if (this.results.size === 0) return steps;
     return await mapInSlices(steps, (step) => {
-      const result = this.results.get(step.path);
+      const result = step.type === "directory" && this.results.get(step.path);
       return result ? itemOf(result) : step;
     });
   }

@@ -1,11 +1,11 @@
-import { isFull, orFromReserve } from "../volume/spending.js";
-import { noRoomFor } from "./room/refusal.js";
 import { ulid } from "ulid";
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
+import { isFull, orFromReserve } from "../volume/spending.js";
 import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } from "./job.js";
 import type { RestoreRequest } from "./request.js";
+import { noRoomFor } from "./room/refusal.js";
 import type { Drop, RestoreItem, RestorePlan, Step } from "./step.js";
 
 /** Steps in one file of a plan, so that reading it does not hold up other calls. */
@@ -66,7 +66,7 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
           steps: part(steps),
           before: part(before),
           after: part(after),
-drops: part(drops),
+          drops: part(drops),
         });
       }
     } catch (error) {
@@ -92,7 +92,7 @@ drops: part(drops),
       steps: ([] as Step[]).concat(...pages.map(({ steps }) => steps)),
       before: pages.flatMap(({ before }) => before),
       after: pages.flatMap(({ after }) => after),
-drops: pages.flatMap(({ drops = [] }) => drops),
+      drops: pages.flatMap(({ drops = [] }) => drops),
     };
   }
 }

@@ -1,4 +1,3 @@
-import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
@@ -9,6 +8,7 @@ import { PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
+import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
 import type { Submission } from "../write/pipeline/submit.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { Intents } from "./intents.js";
@@ -161,7 +161,9 @@ export class Restoring {
       const { receipt } = await dependencies.submit({
         ...this.submission(requestId, standing, signal),
         intents: step.discards ? [] : [only],
-        ...(step.discards && { large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing } }),
+        ...(step.discards && {
+          large: { intents: [{ ...inTransaction(only, undefined), discards: true }], yields: !standing },
+        }),
         // The same for each runner, so that no step is made twice (I5).
         asked: [requestId, path],
         labels: this.labelsOf(step),

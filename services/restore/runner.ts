@@ -1,5 +1,3 @@
-import { Reclaiming } from "./room/reclaiming.js";
-import { Reopening } from "./reopening.js";
 import { drawFor } from "../access/call-memory.js";
 import { type Holding, permitOf } from "../access/shares.js";
 import { SnapshotNotFoundError } from "../errors/index.js";
@@ -19,8 +17,10 @@ import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transac
 import { Planner } from "./plan.js";
 import { RestoreRecorder, UNLOGGED_MAX } from "./recorder.js";
 import { withheldSwitch } from "./release-switch.js";
+import { Reopening } from "./reopening.js";
 import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
+import { Reclaiming } from "./room/reclaiming.js";
 import type { RestorePlan, Step } from "./step.js";
 import { revisionsBy, Transacting } from "./transacting.js";
 import { BULK, type Placed, USUAL } from "./transactions.js";
@@ -155,7 +155,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   }
 
   private async reopen({ steps, drops }: RestorePlan): Promise<void> {
-this.reclaiming.expect(drops);
+    this.reclaiming.expect(drops);
     const open = new Map<number, Step>();
     await forEachInSlices(steps, (step, place) => open.set(place, step));
     this.open = open;
@@ -202,7 +202,9 @@ this.reclaiming.expect(drops);
       if (!step.change) return;
       // A step with a damaged record stays open, and fails by itself.
       const request = { identity, requestId: requestIdOf(job, place), isRepeatable: true };
-      const search = step.discards ? dependencies.large.earlier(request) : dependencies.outcomes.find(request, step.path);
+      const search = step.discards
+        ? dependencies.large.earlier(request)
+        : dependencies.outcomes.find(request, step.path);
       const record = await search.catch(unlessPassing);
       if (record) this.close(place, step, doneBy(step, record));
     });
@@ -224,7 +226,7 @@ this.reclaiming.expect(drops);
         await this.carryOutTransaction(transacting, transaction, await openOf(part), signal, false);
         const waves = await groupInSlices(await openOf(part), ([, step]) => waveOf(step));
         for (const [, wave] of [...waves].sort(([one], [other]) => one - other))
-for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(restoring, batch, signal);
+          for await (const batch of this.reclaiming.batchesOf(wave)) await this.carryOutWave(restoring, batch, signal);
       }
     }
   }

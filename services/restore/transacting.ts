@@ -107,7 +107,7 @@ export class Transacting {
     intents: TreeIntent[],
     signal: AbortSignal,
     onStaged: (share: number) => void,
-isTight: boolean,
+    isTight: boolean,
   ): Promise<Receipt> {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;

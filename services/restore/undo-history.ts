@@ -106,7 +106,12 @@ export class UndoHistory {
     let expected = 0;
     let hasSelected = false;
     for await (const info of revisions.back(path, await revisions.head(path))) {
-      const each = info.kind === "LOST" ? removed(info.revision, "is lost") : wasDropped(info) ? removed(info.revision, "was dropped to make room") : revisionOf(info, cause);
+      const each =
+        info.kind === "LOST"
+          ? removed(info.revision, "is lost")
+          : wasDropped(info)
+            ? removed(info.revision, "was dropped to make room")
+            : revisionOf(info, cause);
       if (each.revision < expected) found.set(expected, removed(expected));
       found.set(each.revision, each);
       expected = each.revision - 1;

@@ -1,8 +1,8 @@
-import { assertQuota, maySetProjects } from "./project-move.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
 import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
+import { assertQuota, maySetProjects } from "./project-move.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
 import { type Comeback, codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
 

@@ -1,4 +1,3 @@
-import { moveToProject } from "./project-move.js";
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/acl.js";
 import { ancestorsOf, baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../model/path.js";
@@ -8,6 +7,7 @@ import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import type { Lifts, Needed } from "./lifts.js";
 import { O_PATH } from "./native.js";
+import { moveToProject } from "./project-move.js";
 import { readRights } from "./rights.js";
 import { codeOf, type LiveEntry, type Name, NotPlainError, type Stat, succeeded, unless } from "./volume.js";
 

@@ -32,6 +32,7 @@ import { setTimeAt } from "./times.js";
 import {
   type Attributes,
   type Direction,
+  type DryRunOptions,
   type Examined,
   type Glance,
   type Handle,
@@ -44,7 +45,6 @@ import {
   type Surveyed,
   USER,
   unless,
-  type DryRunOptions,
   type Volume,
   XATTR_BYTES_MAX,
   type Xattrs,

@@ -30,12 +30,16 @@ export class SmallDisk {
     this.fillers = path.join(live, "..fillers");
   }
 
-  static make(cleanup: Cleanup, fileSystem: FileSystem, more: { mkfs?: string[]; mount?: string[] } = {}): SmallDisk {
+  static make(
+    cleanup: Cleanup,
+    fileSystem: FileSystem,
+    more: { mkfs?: string[]; mount?: string[]; sizeMiB?: number } = {},
+  ): SmallDisk {
     const base = ordinaryTemp(path.join(tmpdir(), "safefile-small-"));
     cleanup.defer(() => rmSync(base, { recursive: true, force: true }));
     const image = path.join(base, "image");
     const { sizeMiB, options } = MADE[fileSystem];
-    run("truncate", "-s", `${sizeMiB}M`, image);
+    run("truncate", "-s", `${more.sizeMiB ?? sizeMiB}M`, image);
     run(`mkfs.${fileSystem}`, ...options, ...(more.mkfs ?? []), image);
     const live = path.join(base, "live");
     mkdirSync(live);

@@ -3,6 +3,7 @@ import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
 import { GROUP_PLANTS } from "./groups.js";
+import { MAKE_ROOM_PLANTS } from "./make-room.js";
 import { MIRROR_PLANTS } from "./mirror.js";
 import { SCHEDULER_PLANTS } from "./scheduler.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
@@ -65,6 +66,7 @@ export const PLANTS: readonly Plant[] = [
   ...SNAPSHOT_PLANTS,
   ...SCHEDULER_PLANTS,
   ...CAPTURE_PLANTS,
+  ...MAKE_ROOM_PLANTS,
   ...MIRROR_PLANTS,
   ...STALE_NAME_PLANTS,
   ...GROUP_PLANTS,

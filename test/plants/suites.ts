@@ -41,6 +41,7 @@ export const SUITES = {
   "bulk reads": { file: "test/past/snapshot-states.slow.test.js", env: {}, only: "several windows", isInProcess: true },
   "queued changes": { file: "test/write/pipeline/groups.slow.test.js", env: {}, only: "^I5:", isInProcess: true },
   "torn groups": { file: "test/storage/recovery/groups.slow.test.js", env: {}, only: "3 of 3", isInProcess: true },
+  "make room": { file: "test/restore/room/make-room.slow.test.js", env: {}, only: "never", isInProcess: true },
   "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },
   "recent past": { file: "test/past/recent-past.slow.test.js", env: {}, isInProcess: true },
   checkpoints: { file: "test/storage/recovery/checkpoint-order.slow.test.js", env: {}, isInProcess: true },

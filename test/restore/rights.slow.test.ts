@@ -48,7 +48,7 @@ async function countsOf(request: Request) {
   await until(async () => (await amy.getRestore(id)).endTime !== undefined);
   const { filesPerSecond: _, bytesPerSecond: __, ...counts } = (await amy.getRestore(id)).progress ?? assert.fail();
   // The details have the id of the job.
-  return { ...counts, incompleteError: counts.incompleteError?.message };
+  return { ...counts, room: counts.room?.keptBytes, incompleteError: counts.incompleteError?.message };
 }
 
 const untilRefused = (name: string) =>

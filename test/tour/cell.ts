@@ -1,6 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { chmod } from "node:fs/promises";
 import path from "node:path";
+import { whyNoDisk } from "../faults/disk.js";
+import { SmallDisk } from "../faults/small-disk.js";
 import { CephFs } from "../network/cephfs.js";
 import { GlusterFs } from "../network/glusterfs.js";
 import { command } from "../network/hosts.js";
@@ -19,6 +21,8 @@ export interface Cell {
   readonly keepsOldNames?: boolean;
   /** Whether replicas and commands run as root, and not as an ordinary user. */
   readonly asRoot?: boolean;
+  /** Whether the disk is so small that one step fills it. */
+  readonly isTight?: boolean;
   /** Multiplies all deadlines and the pauses of the writers, for an emulated machine. */
   readonly slowness?: number;
   /** How many files the large sample takes from a real package. From 64 on, a restore works in groups. */
@@ -29,6 +33,8 @@ export interface Cell {
 
 /** Each file costs tens of trips to the server. So many still make a restore work in groups. */
 export const NETWORK_FILES = 70;
+
+const TIGHT = { sizeMiB: 384, mkfs: ["-b", "4096"] };
 
 export const CELLS = {
   ext4: (cleanup) => localCell(cleanup, 1),
@@ -60,8 +66,10 @@ export function whyNoCell(name: CellName): string | false {
 }
 
 async function localCell(cleanup: Cleanup, replicaCount: number): Promise<Cell> {
-  const directory = await removableDirectory(cleanup);
-  return { mounts: Array.from({ length: replicaCount }, () => directory), cacheMs: 0 };
+  // Only root can mount a disk.
+  const isTight = !whyNoDisk("ext4");
+  const directory = isTight ? SmallDisk.make(cleanup, "ext4", TIGHT).live : await removableDirectory(cleanup);
+  return { mounts: Array.from({ length: replicaCount }, () => directory), cacheMs: 0, isTight };
 }
 
 export async function sharedCell({ mounts }: SharedVolume, options: Omit<Cell, "mounts">): Promise<Cell> {

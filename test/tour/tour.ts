@@ -16,6 +16,7 @@ import { maintenance } from "./chapters/maintenance.js";
 import { mirror } from "./chapters/mirror.js";
 import { monitoring } from "./chapters/monitoring.js";
 import { owners } from "./chapters/owners.js";
+import { rescue } from "./chapters/rescue.js";
 import { restores } from "./chapters/restores.js";
 import { snapshots } from "./chapters/snapshots.js";
 import { trees } from "./chapters/trees.js";
@@ -64,6 +65,7 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   await visit(tokens);
   await stage.startReplicas();
   await writers.start(stage);
+  if (cell.isTight) await go(rescue);
   for (const chapter of CHAPTERS) await go(chapter);
   await go({ "the steady writers have met no error, and all their changes are there": (each) => writers.judge(each) });
   await go(maintenance);

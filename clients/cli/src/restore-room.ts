@@ -7,7 +7,8 @@ import { agrees } from "./question.js";
 import { sizeText } from "./shown.js";
 
 /** The options that say what a restore does, as the parser names them. */
-const REPEATED = "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
+const REPEATED =
+  "snapshot asOf asOfOperation tree include exclude excludeFrom deleteExtra keepTimes allowWriters lockId dryRun";
 
 export async function showDropped({ output }: CommandContext, { dropped }: RestoreProgress, dryRun: boolean) {
   for (const { path, revision, sizeBytes, damaged } of dropped) {
@@ -23,7 +24,9 @@ export async function showDropped({ output }: CommandContext, { dropped }: Resto
 export function roomLines({ room, contentsDropped, bytesDropped }: RestoreProgress, dryRun: boolean): string[] {
   const lines: string[] = [];
   if (dryRun && room?.fits && room.neededBytes > 0n)
-    lines.push(`needs ${sizeText(Number(room.neededBytes))} of free space, and finds ${sizeText(Number(room.freeBytes))}`);
+    lines.push(
+      `needs ${sizeText(Number(room.neededBytes))} of free space, and finds ${sizeText(Number(room.freeBytes))}`,
+    );
   const contents = `${count(Number(contentsDropped), "content")} of other programs`;
   if (contentsDropped > 0n)
     lines.push(`${contents} ${dryRun ? "would be " : ""}dropped for good; ${sizeText(Number(bytesDropped))}`);
@@ -61,5 +64,7 @@ export async function proposeMakeRoom(
       if (value !== true) values.push(value instanceof Date ? value.toISOString() : String(value));
     }
   texts.push(`${texts.pop()} --make-room`);
-  output.note(`${output.proposal(Object.assign(texts, { raw: texts }), ...values)} keeps what fits, and drops the rest`);
+  output.note(
+    `${output.proposal(Object.assign(texts, { raw: texts }), ...values)} keeps what fits, and drops the rest`,
+  );
 }

@@ -1,15 +1,19 @@
-import { showDropped } from "./restore-room.js";
 import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { type Counts, Progress } from "./progress.js";
+import { showDropped } from "./restore-room.js";
 import { msOf } from "./shown.js";
 
 /** Shows the progress of a job until it ends, and returns the last one. */
 export async function followJob(
   context: CommandContext,
   restoreId: string,
-  { label, dryRun = false, ...options }: { readonly label: string; readonly dryRun?: boolean; readonly cursor?: string; readonly notableOnly?: boolean },
+  {
+    label,
+    dryRun = false,
+    ...options
+  }: { readonly label: string; readonly dryRun?: boolean; readonly cursor?: string; readonly notableOnly?: boolean },
   onItem: (item: RestoreItem, cursor: string) => Promise<void>,
 ): Promise<RestoreProgress> {
   const { client, output, signal } = context;

@@ -1,4 +1,3 @@
-import { confirmDrops, proposeMakeRoom, roomLines } from "./restore-room.js";
 import {
   RestoreAction,
   type RestoreItem,
@@ -13,6 +12,7 @@ import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { Reasons } from "./reasons.js";
+import { confirmDrops, proposeMakeRoom, roomLines } from "./restore-room.js";
 import { checkComplete, checkFinished, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
 import { treeExcludes } from "./tree-excludes.js";
@@ -61,10 +61,12 @@ export async function restoreAt(context: CommandContext, typed: string, flags: R
   const exclude = await treeExcludes(context, path, flags);
   const start = (more: Partial<RestoreOptions>) => {
     const options = { ...flags, exclude, asOf: asOfFrom(flags)!, targetPath, signal, ...more };
-    return client.startRestore(path, { ...options, tree: path === "" || isAboutTree(flags) }).catch((error: unknown) => {
-      if (!(error instanceof SafefileError && error.metadata.field === "tree")) throw error;
-      return client.startRestore(path, { ...options, tree: true });
-    });
+    return client
+      .startRestore(path, { ...options, tree: path === "" || isAboutTree(flags) })
+      .catch((error: unknown) => {
+        if (!(error instanceof SafefileError && error.metadata.field === "tree")) throw error;
+        return client.startRestore(path, { ...options, tree: true });
+      });
   };
   const asks = flags.makeRoom && !flags.yes && !flags.dryRun;
   const planId = asks ? await planWithDrops(context, start) : undefined;
@@ -88,7 +90,10 @@ async function planWithDrops(
   start: (more: Partial<RestoreOptions>) => Promise<StartRestoreResponse>,
 ): Promise<string | undefined> {
   if (!context.output.isAttended)
-    throw new CliError("--make-room drops data for good. Nothing was done; try --dry-run, then give --yes.", EXIT.usage);
+    throw new CliError(
+      "--make-room drops data for good. Nothing was done; try --dry-run, then give --yes.",
+      EXIT.usage,
+    );
   const { restoreId } = await start({ dryRun: true, requestId: undefined });
   const last = await followJob(context, restoreId, { label: "plan", dryRun: true, notableOnly: true }, async () => {});
   await checkFinished(context, restoreId, last);
@@ -143,25 +148,32 @@ export async function watchRestore(
   const [notes, failures] = [new Reasons(), new Reasons()];
   let named = 0n;
   const notableOnly = !dryRun && !output.json;
-  const last = await followJob(context, restoreId, { label: "restore", cursor, notableOnly, dryRun }, async (item, seen) => {
-    const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
-    const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
-    await output.item(
-      { event: "item", cursor: seen, ...itemDocument(item) },
-      isShown ? itemLine(item, dryRun) : undefined,
-    );
-    if (item.action === RestoreAction.LEFT || item.action === RestoreAction.FAILED) named += 1n;
-    if (item.action === RestoreAction.FAILED) failures.add(item.path, failureText(item));
-  });
+  const last = await followJob(
+    context,
+    restoreId,
+    { label: "restore", cursor, notableOnly, dryRun },
+    async (item, seen) => {
+      const isFew = item.note === "" || notes.add(item.path, shownName(item.note));
+      const isShown = dryRun ? !QUIET.has(item.action) : item.action === RestoreAction.LEFT && isFew;
+      await output.item(
+        { event: "item", cursor: seen, ...itemDocument(item) },
+        isShown ? itemLine(item, dryRun) : undefined,
+      );
+      if (item.action === RestoreAction.LEFT || item.action === RestoreAction.FAILED) named += 1n;
+      if (item.action === RestoreAction.FAILED) failures.add(item.path, failureText(item));
+    },
+  );
   for (const line of [...notes.lines, ...failures.lines]) output.note(line);
   if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
   for (const line of roomLines(last, dryRun)) output.note(line);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
-  if (hasChanges && !dryRun && last.contentsDropped === 0n) output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
+  if (hasChanges && !dryRun && last.contentsDropped === 0n)
+    output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
   await checkFinished(context, restoreId, last);
-  if (hasChanges && isPlan && last.room?.fits !== false) output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
+  if (hasChanges && isPlan && last.room?.fits !== false)
+    output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
   checkComplete(restoreId, last, {
     nothing_selected:
       "`safefile log` shows since when a file has revisions; --include takes names relative to the path.",

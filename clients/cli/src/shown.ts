@@ -164,7 +164,12 @@ export function progressDocument(progress: RestoreProgress) {
 
 const restoreRoomDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
   ...(room && {
-    room: { neededBytes: Number(room.neededBytes), freeBytes: Number(room.freeBytes), keptBytes: Number(room.keptBytes), fits: room.fits },
+    room: {
+      neededBytes: Number(room.neededBytes),
+      freeBytes: Number(room.freeBytes),
+      keptBytes: Number(room.keptBytes),
+      fits: room.fits,
+    },
   }),
   ...(contentsDropped > 0n && { contentsDropped: Number(contentsDropped), bytesDropped: Number(bytesDropped) }),
 });

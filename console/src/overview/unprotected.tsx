@@ -3,7 +3,7 @@ import { Protection } from "#gen/capture_service_pb.js";
 import { hasCode } from "../data/api.js";
 import { linkTo } from "../data/route.js";
 import { type Scan, useScan } from "../data/scan.js";
-import { count, counted } from "../parts/format.js";
+import { count, counted, visible } from "../parts/format.js";
 import { PathLink } from "../parts/text.js";
 import { noStatus, readStatus, type TreeStatus } from "../protection/tree-status.js";
 import { awaited, type Finding } from "./finding.js";
@@ -61,6 +61,8 @@ function judged({ status: { counts }, isDone, error }: Compared): Finding {
       counts.protection === Protection.FILES
         ? `No file, only the modes and owners of ${count(entriesUnprotected)} of the directories.`
         : "Nothing.";
+    if (counts.restoreWarnings.length > 0)
+      return { level: "warn", text: `${text} But ${visible(counts.restoreWarnings.join("; "))}.` };
     return { level: "good", text: `${text} ${counted(entriesExamined, "path")} compared.${excluded}` };
   }
   const parts = Object.entries({

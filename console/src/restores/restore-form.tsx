@@ -1,9 +1,9 @@
-import { useSession } from "../data/session.js";
 import { useState } from "preact/hooks";
 import { overlaps } from "#coverage";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
 import { type Arguments, typedPath } from "../data/route.js";
+import { useSession } from "../data/session.js";
 import { PageHead } from "../parts/layout.js";
 import { Problem } from "../parts/status.js";
 import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";

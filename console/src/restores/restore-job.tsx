@@ -1,4 +1,3 @@
-import { ConfirmDrops, type Drops, Dropped, noDrops, noteDrops, Room } from "./room.js";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "preact/hooks";
 import {
@@ -25,6 +24,7 @@ import { ActionProblem, Loaded, Notice, Problem } from "../parts/status.js";
 import { Badge, PathLink, Sentence, type Tone } from "../parts/text.js";
 import { Caveats } from "./caveats.js";
 import { preview, start, withPoint } from "./plan.js";
+import { ConfirmDrops, Dropped, type Drops, noDrops, noteDrops, Room } from "./room.js";
 import { hasEnded, Point, State, titleOf } from "./summary.js";
 
 /** The actions that are listed, in their order. */
@@ -122,7 +122,9 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
       {restore.progress && <Caveats progress={restore.progress} />}
       {restore.progress && <Progress progress={restore.progress} isPreview={isPreview} />}
       <Room restore={restore} />
-      {isAsking && restore.progress && <ConfirmDrops progress={restore.progress} action={action} onClose={() => setIsAsking(false)} />}
+      {isAsking && restore.progress && (
+        <ConfirmDrops progress={restore.progress} action={action} onClose={() => setIsAsking(false)} />
+      )}
       {Boolean(restore.progress?.contentsDropped) && <Dropped drops={seen.drops} isPreview={isPreview} />}
       <Card title={isPreview ? "What would change" : "What changed"}>
         <Filtered

@@ -12,10 +12,14 @@ import { preview } from "./plan.js";
 
 export type Drops = Readonly<Record<"unsure" | "damaged", Group<DroppedContent & Searchable>>>;
 
-export const noDrops = (): Drops => ({ unsure: groupOf("No sign of damage", "bad"), damaged: groupOf("Damaged", "warn") });
+export const noDrops = (): Drops => ({
+  unsure: groupOf("No sign of damage", "bad"),
+  damaged: groupOf("Damaged", "warn"),
+});
 
 export function noteDrops(drops: Drops, { dropped }: RestoreProgress): void {
-  for (const each of dropped) addTo(each.damaged ? drops.damaged : drops.unsure, { ...each, key: searchKey(each.path) });
+  for (const each of dropped)
+    addTo(each.damaged ? drops.damaged : drops.unsure, { ...each, key: searchKey(each.path) });
 }
 
 /** The space that a preview needs, and the way on for a restore that does not fit. */
@@ -38,7 +42,10 @@ export function MakeRoom({ wanted }: { wanted: Parameters<typeof preview>[0] }) 
   const action = useAction(() => preview({ ...wanted, makeRoom: true }));
   return (
     <Notice tone="info">
-      <p>An administrator can make room: the restore then keeps what fits, and drops the rest of what other programs wrote.</p>
+      <p>
+        An administrator can make room: the restore then keeps what fits, and drops the rest of what other programs
+        wrote.
+      </p>
       {mayAdminister && (
         <button type="button" aria-busy={action.isBusy} onClick={action.run}>
           Make room…

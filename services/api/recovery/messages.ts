@@ -1,5 +1,3 @@
-import { fits } from "../../restore/room/refusal.js";
-import type { Drop } from "../../restore/step.js";
 import { create, fromJson, type JsonValue } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import type * as v1 from "#gen/recovery_service_pb.js";
@@ -13,7 +11,8 @@ import {
 } from "#gen/recovery_service_pb.js";
 import { hasEnded, type Job, type JobView, RESTORES } from "../../restore/job.js";
 import type { Restores } from "../../restore/restores.js";
-import type { RestoreItem } from "../../restore/step.js";
+import { fits } from "../../restore/room/refusal.js";
+import type { Drop, RestoreItem } from "../../restore/step.js";
 import { TYPES } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
 import { toCompletion, toJobFields, toShownError } from "../jobs.js";
@@ -74,7 +73,12 @@ export function toProgress(view: JobView, rights: Rights, drops: readonly Drop[]
     bytesDropped: BigInt(progress.bytesDropped ?? 0),
     dropped: drops
       .filter(({ path }) => rights.mayRead(path))
-      .map(({ path, revision, sizeBytes, signs }) => ({ path, revision: BigInt(revision), sizeBytes: BigInt(sizeBytes), damaged: signs > 0 })),
+      .map(({ path, revision, sizeBytes, signs }) => ({
+        path,
+        revision: BigInt(revision),
+        sizeBytes: BigInt(sizeBytes),
+        damaged: signs > 0,
+      })),
     filesExamined: BigInt(progress.filesExamined),
     filesPerSecond: progress.filesPerSecond,
     bytesPerSecond: progress.bytesPerSecond,

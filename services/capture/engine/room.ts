@@ -8,7 +8,8 @@ const LEFT_SHARE = 1 / 16;
 const LEFT_BYTES_MAX = 1024 ** 3;
 const LEFT_INODES = 256;
 
-export const leftBytesOf = (room: { sizeBytes: number }): number => Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes);
+export const leftBytesOf = (room: { sizeBytes: number }): number =>
+  Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes);
 
 export async function freeBytesOf(volume: Volume): Promise<number> {
   const room = await volume.space?.().room();

@@ -1,6 +1,7 @@
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
+import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -10,10 +11,14 @@ import type { Manifest } from "../manifest/manifest.js";
 import { changeIn } from "../packs/packed-change.js";
 import { protectionOf } from "../retention/retention.js";
 import { joined, lackingAlso } from "../snapshots/captured-states.js";
+import { sharesOf } from "../store/pack-shares.js";
 import { type Named, select } from "./selection.js";
 
 /** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
 const RECORD_BYTES = 256;
+
+/** The service makes these by itself, also of damage. */
+const givesWay = ({ role }: Snapshot): boolean => role?.is === "restore point" || role?.is === "precaution";
 
 type Wanted = Omit<RevisionId, "operation"> & Partial<RevisionId>;
 
@@ -48,7 +53,12 @@ export class StoredDrops {
       const names = new Set(free.map(({ pack }) => pack));
       const weights = new Map<string, number>();
       for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
-        for (const [each, share] of await sharesOf(packs, pack, namedIn, this.run.signal))
+        for (const [each, share] of await sharesOf(
+          packs,
+          pack,
+          namedIn,
+          this.run.signal ?? new AbortController().signal,
+        ))
           weights.set(keyOf(each), Math.floor(Math.min(each.sizeBytes, share - RECORD_BYTES)));
       return weights;
     });
@@ -67,21 +77,23 @@ export class StoredDrops {
     }, this.keepers);
   }
 
-  /** Of all that keeps revisions, only the restore's own hold and the restore points of schedules give way. */
+  /** All that keeps a revision from being dropped. */
   private readonly keepers = (manifest: Manifest): Manifest => ({
     ...manifest,
     holds: manifest.holds.filter(({ id }) => id !== this.holdId),
-    snapshots: manifest.snapshots?.filter(({ role }) => role?.is !== "restore point"),
+    snapshots: manifest.snapshots?.filter((each) => !givesWay(each)),
   });
 
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
     const isProtected = protectionOf(this.keepers(manifest));
+    // `select` would index all pins anew for each path.
+    const unpinned = { ...manifest, pins: [] };
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];
     for (const head of heads) {
       const target = { path: head.path, revision: 0, isRecursive: false };
-      const { named } = await select(this.dependencies, { ...manifest, pins: [] }, target, [head], this.run.throttle);
+      const { named } = await select(this.dependencies, unpinned, target, [head], this.run.throttle);
       for (const each of named)
         if (operations.get(keyOf(each)) === each.operation && !isProtected(each)) drawn.resize(found.push(each));
     }
@@ -103,8 +115,7 @@ export class StoredDrops {
       const snapshots = [];
       for (const snapshot of now.snapshots ?? []) {
         const alone = { ...now, snapshots: [snapshot] };
-        const isPoint = snapshot.role?.is === "restore point";
-        const lost = isPoint ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
+        const lost = givesWay(snapshot) ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
         snapshots.push(await lackingAlso(snapshot, joined(lost.map(({ path }) => path))));
       }
       return snapshots.some((each, at) => each !== now.snapshots?.[at]) ? { ...now, snapshots } : undefined;

@@ -1,5 +1,6 @@
 import { collected, inBatches } from "../../model/batches.js";
 import type { Content } from "../../model/content.js";
+import { damageOf, SAMPLE_BYTES } from "../../model/damage.js";
 import { forEachInSlices, sortedInSlices } from "../../model/event-loop.js";
 import { keyOf } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
@@ -79,12 +80,14 @@ export class Candidates {
     return writtenMs > timeMs || (snapshot !== undefined && isCaptured(snapshot, path));
   }
 
-  /** A ruined content counts twice, and the name of a missing file with a new suffix once. */
-  private async signsOf(path: FilePath, then: Content | undefined, now: Uint8Array): Promise<number> {
+  /** A ruined content counts twice, and an unrelated one under the name of a missing file with a new suffix once. */
+  private async signsOf(path: FilePath, then: Content | undefined, now: Buffer): Promise<number> {
     const former = path.replace(/\.[^./]*$/, "") as FilePath;
     const isRenamed = !then && this.missing.has(former);
     const good = isRenamed ? (await this.dependencies.timeline.at(former, this.point)).revision?.content : then;
-    const isRuined = good !== undefined && evidenceOf(await this.samples.ofRevision(good), now) !== undefined;
-    return 2 * Number(isRuined) + Number(isRenamed);
+    if (!good) return 0;
+    const before = await this.samples.ofRevision(good);
+    const { kind } = damageOf(path, before.subarray(0, SAMPLE_BYTES), now.subarray(0, SAMPLE_BYTES));
+    return 2 * Number(kind === "ruined") + Number(isRenamed && kind !== "edited");
   }
 }

@@ -1,11 +1,11 @@
 import { leftBytesOf } from "../../capture/engine/room.js";
 import { forEachInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
-import { fits } from "./refusal.js";
 import { blank, type Drop, isFileState, type Step } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { Disk } from "./disks.js";
 import { Forecast } from "./forecast.js";
+import { fits } from "./refusal.js";
 
 /** What may be written between a dry run and its job, beside the plan itself. */
 const SPARE_BYTES = 1024 * 1024;
@@ -25,12 +25,10 @@ export class Choice {
   async among(candidates: readonly Drop[]): Promise<readonly Drop[] | undefined> {
     const spareBytes = this.costs.reduce((sum, { step }) => sum + recordBytesOf(step), SPARE_BYTES);
     const damaged = candidates.filter(({ signs }) => signs > 0);
-    return (
-      // Files with signs of damage do not get the space without which captures stop. Any other file does.
-      (await this.fewest(damaged, ({ room }) => spareBytes + leftBytesOf(room))) ??
-      (await this.fewest(candidates, () => spareBytes)) ??
-      (await this.fewest(candidates, () => 0))
-    );
+    // Damaged files do not get the space without which captures stop. Any other file does.
+    if (fits(await (await this.forecast(damaged)).room()))
+      return (await this.fewest(damaged, ({ room }) => spareBytes + leftBytesOf(room))) ?? damaged;
+    return (await this.fewest(candidates, () => spareBytes)) ?? (await this.fewest(candidates, () => 0));
   }
 
   /** One rename replaces a dropped file. It is deleted beforehand only if nothing else fits. */

@@ -5,7 +5,6 @@ import type { FilePath } from "../../model/path.js";
 import { pointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { Job } from "../job.js";
-import { fits, type RestoreRoom } from "./refusal.js";
 import { type Drop, isFileState, type Step } from "../step.js";
 import { phaseOf } from "../transactions.js";
 import { Candidates } from "./candidates.js";
@@ -13,6 +12,7 @@ import { Choice } from "./choice.js";
 import { type Cost, costOf } from "./cost.js";
 import { Disk } from "./disks.js";
 import { Forecast } from "./forecast.js";
+import { fits, type RestoreRoom } from "./refusal.js";
 import { Samples } from "./samples.js";
 
 export interface Fitted {
@@ -67,8 +67,11 @@ export class Fitting {
       // The step itself meets a path that cannot be reached.
       sizes.set(step, (await this.dependencies.volume.peek(step.path).catch(() => undefined))?.sizeBytes);
     });
+    // The forecast must not tell about a file that the caller may only write.
+    const isShown = ({ path }: Step) =>
+      this.job.request.target === undefined || this.dependencies.rights.allows(this.job, "read", path);
     return await mapInSlices(steps, (step) =>
-      costOf(step, isFileState(step.seen) ? (step.liveBytes ?? sizes.get(step) ?? 0) : 0),
+      costOf(step, isFileState(step.seen) && isShown(step) ? (step.liveBytes ?? sizes.get(step) ?? 0) : 0),
     );
   }
 

@@ -1,10 +1,10 @@
 import { OVERHEAD } from "../../history/compaction/step-size.js";
 import { forEachInSlices } from "../../model/event-loop.js";
-import type { RestoreRoom } from "./refusal.js";
 import { isFileState, type Step } from "../step.js";
 import { BULK, phaseOf, USUAL } from "../transactions.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { Disk } from "./disks.js";
+import type { RestoreRoom } from "./refusal.js";
 
 const MIB = 1024 * 1024;
 /** A batch takes at most this share of its disk, since the reserve grows with the largest pack. */

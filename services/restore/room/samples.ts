@@ -4,7 +4,6 @@ import { WHOLE_BYTES_MAX } from "../../history/packs/chunker.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import { isFileState } from "../step.js";
 import { type Cost, inBlocks } from "./cost.js";
 
 const SAMPLE_BYTES = 16 * 1024;
@@ -34,15 +33,17 @@ export class Samples {
   async refined(cost: Cost): Promise<Cost> {
     if (!cost.step.change) return cost;
     const written = await this.written(cost).catch(() => cost.written);
-    const replaced = isFileState(cost.step.seen) && (await this.replaced(cost).catch(() => undefined));
+    const replaced = cost.freed > 0 && (await this.replaced(cost).catch(() => undefined));
     return { ...cost, written, ...replaced };
   }
 
   async ofRevision(content: Content, offset = 0): Promise<Buffer> {
-    return Buffer.concat(await Array.fromAsync(this.dependencies.store.read(content, offset, SAMPLE_BYTES)));
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of this.dependencies.store.read(content, offset, SAMPLE_BYTES)) chunks.push(chunk);
+    return Buffer.concat(chunks);
   }
 
-  async ofLive(path: FilePath, offset = 0): Promise<Uint8Array> {
+  async ofLive(path: FilePath, offset = 0): Promise<Buffer> {
     const { volume } = this.dependencies;
     await using live = await volume.locate(path);
     await using handle = await volume.openRead(live);

@@ -4,7 +4,14 @@ import { forEachInSlices } from "../../model/event-loop.js";
 import { type Intent, isGuarded, type Operation } from "../../model/operation-request.js";
 import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { codeOf, type Direction, type DryRunOptions, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
+import {
+  codeOf,
+  type Direction,
+  type DryRunOptions,
+  NotPlainError,
+  type Stat,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Contents } from "./contents.js";
 import { checkExpectedLink } from "./link-rule.js";
 import type { Plan } from "./plan.js";

@@ -32,7 +32,9 @@ test("the marks of a closed alarm survive", async (t) => {
     writeFileSync(file, readFileSync(file, "utf8").replace("[", "[99"));
     await using served = await origin.serve(origin.root, { mirrorUrl: undefined });
     assert.deepEqual(await marked(served.client), ["during"]);
-    await eventually(async () => assert((await unresolved(served.client)).some(({ message }) => /suspect/.test(message))));
+    await eventually(async () =>
+      assert((await unresolved(served.client)).some(({ message }) => /suspect/.test(message))),
+    );
   });
   await t.test("a rebuild from the mirror", async () => {
     await using served = await origin.serve((await origin.rebuild()).root);

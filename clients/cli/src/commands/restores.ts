@@ -40,7 +40,9 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     )
     .option("--allow-writers", "do not lock the tree; files that others change meanwhile are left alone")
     .addOption(
-      new Option("--make-room", "if space is short, drop for good what other programs wrote after the point").conflicts(["to", "revision"]),
+      new Option("--make-room", "if space is short, drop for good what other programs wrote after the point").conflicts(
+        ["to", "revision"],
+      ),
     )
     .option("--yes", "with --make-room: do not ask")
     .option("--dry-run", "only print what would be done")

@@ -1,7 +1,7 @@
 import path from "node:path";
-import type { Scratch } from "./scratch.js";
 import { sizeText } from "../shown.js";
 import { type Check, fail, ok, warn } from "./check.js";
+import type { Scratch } from "./scratch.js";
 
 const GIB = 1024 ** 3;
 const FREE_BYTES_MIN = GIB;
@@ -12,7 +12,7 @@ const WALK_MS_MAX = 5_000;
 export const space: Check = {
   name: "space",
   async run(scratch) {
-const { disk, volume } = scratch;
+    const { disk, volume } = scratch;
     const { bavail, blocks, bsize, files, ffree } = await disk.statfs(volume);
     if (blocks === 0)
       return warn(

@@ -1,8 +1,8 @@
-import type { ListedPack } from "../history/manifest/manifest.js";
-import { BlockKind } from "../history/packs/block.js";
-import { isBorrowed, type PackedChange, type Piece } from "../history/packs/pack.js";
-import type { Packs } from "../history/packs/packs.js";
-import { yieldIfDue } from "../model/event-loop.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import type { ListedPack } from "../manifest/manifest.js";
+import { BlockKind } from "../packs/block.js";
+import { isBorrowed, type PackedChange, type Piece } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
 
 /** Whether the table of revisions may name a path of `tree`. It has paths as they are, so nothing is decoded. */
 export async function mayName(packs: Packs, pack: ListedPack, tree: string, signal: AbortSignal): Promise<boolean> {

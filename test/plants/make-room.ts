@@ -1,0 +1,43 @@
+/** The mistakes by which `restore --make-room` would drop what it must keep. */
+import type { Plant } from "./plants.js";
+
+const CANDIDATES = { file: "services/restore/room/candidates.js", suite: "make room" } as const;
+const STORED = { file: "services/history/purge/stored-drops.js", suite: "make room" } as const;
+
+export const MAKE_ROOM_PLANTS: readonly Plant[] = [
+  {
+    ...CANDIDATES,
+    name: "make-room does not ask who made a revision",
+    text: "!isOutside(info)",
+    planted: "false",
+    says: /has dropped a change made through Safefile/,
+  },
+  {
+    ...CANDIDATES,
+    name: "make-room does not ask when a revision was written",
+    text: "writtenMs > timeMs",
+    planted: "true",
+    says: /has dropped what is older than the point/,
+  },
+  {
+    ...STORED,
+    name: "make-room ignores pins",
+    text: "holds: manifest",
+    planted: "pins: [], holds: manifest",
+    says: /has dropped a pin/,
+  },
+  {
+    ...STORED,
+    name: "make-room ignores the snapshots of callers",
+    text: 'role?.is === "restore point"',
+    planted: "!role",
+    says: /has dropped a caller's snapshot/,
+  },
+  {
+    ...STORED,
+    name: "make-room ignores the good states of alarms",
+    text: 'role?.is === "restore point"',
+    planted: "role",
+    says: /has dropped an alarm's good state/,
+  },
+];
