@@ -1,13 +1,38 @@
-import { Shares } from "../access/shares.js";
+import { type Permit, Shares } from "../access/shares.js";
+import type { Order } from "../jobs/job.js";
 import { Jobs } from "../jobs/jobs.js";
+import { isFull } from "../volume/spending.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";
 
 /** The jobs that capture trees, for callers and for schedules. */
 export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
+  /** The trees that are being judged without a job. */
+  private readonly judging = new Set<string>();
+
   constructor(private readonly dependencies: CaptureJobDependencies) {
     super(dependencies, new Shares("captures", dependencies.limits));
+  }
+
+  /** An attack may leave no room for the files of a job. The tree is judged all the same. */
+  override async startAs(key: string | undefined, order: Order<CaptureRequest>, permit: Permit) {
+    try {
+      return await super.startAs(key, order, permit);
+    } catch (error) {
+      if (isFull(error)) await this.judge(order.request);
+      throw error;
+    }
+  }
+
+  private async judge({ path: tree, exclude }: CaptureRequest): Promise<void> {
+    const { lookout, warn } = this.dependencies;
+    if (this.judging.has(tree) || this.judging.size >= this.shares.limit) return;
+    this.judging.add(tree);
+    await lookout
+      .judge({ tree, exclude, signal: this.draining.signal })
+      .catch((error: unknown) => warn("a tree on a full volume cannot be judged", "", error));
+    this.judging.delete(tree);
   }
 
   protected newRunner(view: CaptureView): CaptureRunner {

@@ -6,8 +6,8 @@ import type { RestorePoints } from "./restore-points.js";
 
 /** What capture jobs work with. */
 export interface CaptureJobDependencies extends JobsDependencies<CaptureRequest, CaptureEntry> {
-  readonly captures: Pick<Captures, "differences" | "estimate">;
-  readonly lookout: Pick<Lookout, "capture">;
+  readonly captures: Pick<Captures, "differences">;
+  readonly lookout: Pick<Lookout, "capture" | "judge">;
   readonly restorePoints: Pick<RestorePoints, "add">;
   readonly limits: { readonly capturesMax: number };
 }

@@ -3,7 +3,7 @@ import { Runner, type Summary } from "../jobs/runner.js";
 import { storedError } from "../jobs/stored-error.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { PATH_BYTES } from "./engine/batch.js";
-import type { CaptureProgress, Found } from "./engine/outcome.js";
+import type { CaptureEstimate, CaptureProgress } from "./engine/outcome.js";
 import { roomFor } from "./engine/room.js";
 import { refuseGone } from "./gone.js";
 import type { CaptureEntry, CaptureRequest, CaptureView, NO_COUNTS } from "./job.js";
@@ -17,6 +17,7 @@ const RETRY_MS = 1_000;
  * The work of a capture:
  *
  *     count       a walk that opens no file finds the totals, and the room that the capture may need
+ *     judge       `Lookout` opens an alarm if the walk has found an accident
  *     capture     stores what differs. It walks again only if that is too much to remember
  *     keep        a schedule makes its restore point
  *
@@ -36,7 +37,7 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
 
   protected async attempt() {
     this.stop.throwIfAborted();
-    await this.capture(this.recorder.progress.counting ? await this.count() : undefined);
+    await this.capture();
     return this.problems.failed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
   }
 
@@ -62,17 +63,15 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
     return { tree, exclude, signal: this.stop };
   }
 
-  private async count(): Promise<Found | undefined> {
+  private async count({ entries: entriesTotal, sizeBytes }: CaptureEstimate): Promise<void> {
     const { recorder, dependencies } = this;
-    const { entries: entriesTotal, sizeBytes, found } = await dependencies.captures.estimate(this.scope);
     const bytesTotal = sizeBytes - entriesTotal * PATH_BYTES;
     const room = await roomFor(dependencies.volume, entriesTotal, bytesTotal);
     // Callers learn of the room before the first byte is stored.
     await recorder.flush({}, { counting: false, entriesTotal, bytesTotal, room });
-    return found;
   }
 
-  private async capture(found: Found | undefined): Promise<void> {
+  private async capture(): Promise<void> {
     const { recorder, job } = this;
     const { identity, labels } = job.request;
     const before = { ...recorder.progress };
@@ -96,7 +95,7 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
       ...this.scope,
       identity,
       labels,
-      found,
+      onEstimate: recorder.progress.counting ? (estimate) => this.count(estimate) : undefined,
       id: job.id,
       traceId: job.traceId,
       onProgress,

@@ -31,7 +31,7 @@ export const restoreSettings = {
     100,
     1,
     1_000_000_000,
-    "Fewer deleted or rewritten files open no alarm, unless the tree is gone.",
+    "Fewer deleted or rewritten files open no alarm, unless the tree is gone or emptied.",
   ),
   treeJobsMax: number(4, 1, 100, "Concurrent jobs in one replica that move, delete or copy a tree in batches."),
   treeBatchEntriesMax: number(

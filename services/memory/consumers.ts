@@ -95,6 +95,12 @@ export const BACKGROUND = {
   compaction: { what: "compaction", unit: "step", unitBytes: 80 * MIB, atLimit: "takes a quarter of a step" },
   rewrite: { what: "a merge or rewrite of packs", unit: "path", unitBytes: KIB, atLimit: "goes on" },
   capture: { what: "a capture, also for a snapshot", unit: "capture", unitBytes: 56 * MIB, atLimit: "goes on" },
+  judgement: {
+    what: "a capture's search for losses",
+    unit: "file, change and loss",
+    unitBytes: 32,
+    atLimit: "goes on",
+  },
   twins: {
     what: "a capture's search for renamed and copied files",
     unit: "file of the volume",

@@ -21,6 +21,16 @@ export type LossKind = (typeof LOSS_KINDS)[number];
 export const EVIDENCE_KINDS = ["TYPE_LOST", "INCOMPRESSIBLE", "NEW_SUFFIX", "EMPTIED"] as const;
 export type EvidenceKind = (typeof EVIDENCE_KINDS)[number];
 
+/** What an alarm has found besides its counts. It is stored as JSON. */
+export interface Evidence {
+  readonly kind: EvidenceKind | "DIRECTORY_LOST";
+  readonly files: number;
+  /** The deepest path at or above all these files. */
+  readonly path: string;
+  readonly example: string;
+  readonly suffix: string;
+}
+
 export interface Damage {
   readonly kind: LossKind;
   readonly evidence: readonly EvidenceKind[];

@@ -1,5 +1,6 @@
 import type { Lacking } from "./captured-state.js";
 import { type FilePath, isWithin } from "./path.js";
+import { shellWord } from "./shell-word.js";
 
 /** A named state of a tree: each path's newest change that a manifest of `generation` had. It is stored as JSON. */
 export interface Snapshot {
@@ -50,10 +51,28 @@ export interface Finding extends Losses {
 
 export type Role =
   | { readonly is: "restore point" }
-  /** capture/alarms/precautions.ts has its life. */
+  /** capture/alarms/precautions.ts has its life. Only version 0.4.0 uses `isOver`. */
   | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
   /** An open alarm keeps it. The one with `finding` is the one to go back to. */
   | { readonly is: "good state"; readonly incident: string; readonly finding?: Finding | undefined };
+
+export interface OpenAlarm {
+  readonly good: Snapshot;
+  readonly incident: string;
+  readonly finding: Finding;
+}
+
+export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
+  snapshots.flatMap((good) => {
+    const { role } = good;
+    return role?.is === "good state" && role.finding ? { good, incident: role.incident, finding: role.finding } : [];
+  });
+
+/** The command that goes back to the good state of an alarm. */
+export function cureOf({ path, name }: Snapshot): string {
+  const word = shellWord(path.startsWith("-") ? `./${path}` : path || ".");
+  return `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
+}
 
 /** The name of a snapshot that the service makes. The end of the ULID `id` tells those of one second apart. */
 export const datedName = (prefix: string, timeMs: number, id: string): string =>

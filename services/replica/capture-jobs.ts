@@ -3,6 +3,7 @@ import { Alarms } from "../capture/alarms/alarms.js";
 import { Lookout } from "../capture/alarms/lookout.js";
 import { CaptureJobs } from "../capture/capture-jobs.js";
 import { DueCaptures } from "../capture/due-captures.js";
+import { LossFiles } from "../capture/engine/loss-files.js";
 import { ExcludeCheck } from "../capture/exclude-check.js";
 import { CAPTURES } from "../capture/job.js";
 import { RestorePoints } from "../capture/restore-points.js";
@@ -26,11 +27,11 @@ export function buildCapturing(
   const { trail, incidents, log } = options;
   const store = new JobStore(engine.volume, CAPTURES);
   const schedules = new ScheduleStore(store);
-  const warn = (what: string, error: unknown): void => log.warn({ error: String(error) }, what);
-  const alarms = new Alarms(engine.history, incidents, (incident, alarm) =>
+  const files = new LossFiles(engine.volume);
+  const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const lookout = new Lookout({ ...engine, warn }, schedules, alarms, limits);
+  const lookout = new Lookout({ ...engine, files, alarms, limits, wallMs: () => Date.now() }, schedules);
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,

@@ -2,6 +2,7 @@ import type { Config } from "../config/config.js";
 import { NamedFileError } from "../config/named-files.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { PackKeyError } from "../history/store/locked-packs.js";
+import { alarmLinesOf } from "../mirror/rebuild/alarms.js";
 import { type Rebuilt, rebuild } from "../mirror/rebuild/rebuild.js";
 import { many, type Progress, RebuildReport, sizeText, timeText } from "../mirror/rebuild/report.js";
 import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../mirror/rebuild/request.js";
@@ -44,6 +45,7 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
     snapshot &&
       `${JSON.stringify(snapshot.path || ".")} is as in the snapshot ${snapshot.name} of ${timeText(snapshot.timeMs)}.`,
     snapshot && !isWhole(snapshot) && "That snapshot may lack files that were not captured.",
+    ...alarmLinesOf(rebuilt),
     behindHeads > 0 &&
       `${many(behindHeads, "path has", "paths have")} later revisions. \`safefile status\` lists what differs, and \`safefile capture\` records it.`,
     tree !== "" &&

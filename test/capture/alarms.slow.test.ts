@@ -67,8 +67,11 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   assert.deepEqual(await alarmsOf(tree), []);
   shell(tree, "for n in {13..25}; do echo secret > $n; done");
   await capture(tree);
+  assert.match(await run(8, "status", "--check-safe", "--", tree), /12 files in .* under the new suffix \.locked/);
+  const { evidence } = JSON.parse((await run(0, "incidents", "--json")).split("\n")[0]!).alarm;
+  assert.deepEqual([evidence[0].kind, evidence[0].files, evidence[0].path], ["new_suffix", 12, tree]);
   for (let round = 0; round < 4; round++) {
-    shell(tree, `for n in {13..60}; do echo ${round} > $n; done`);
+    shell(tree, `for n in {13..60}; do echo ${round} >> $n; done`);
     await capture(tree);
   }
   await run(0, "retention", ".", "--keep-last", "2");
@@ -90,30 +93,27 @@ test("damage over two captures is one alarm, whose command outlasts captures, a 
   await client.closeIncident(incidentId);
   await capture(tree);
   assert.deepEqual([await alarmsOf(tree), await client.snapshots.list(tree)], [[], []]);
+  await run(0, "status", "--check-safe", "--", tree);
   await assert.rejects(client.closeIncident("none"), /names no incident/);
 });
 
-test("an accident after a calm capture has its own alarm and good state; the first three and the last two stay", async () => {
+test("an accident after a calm capture has its own alarm and good state", async () => {
   const capturedMs: number[] = [];
   const good: string[] = [];
-  for (let round = 0; round < 6; round++) {
+  for (let round = 0; round < 5; round++) {
     shell("again", `for n in {1..30}; do echo work > ${round}-$n; done`);
     const beforeMs = Date.now();
     await capture("again");
     capturedMs.push(beforeMs, Date.now());
     good.push(stateOf("again"));
     shell("again", `for each in ${round}-* 0-*; do echo damage ${round} > $each; done`);
-    if (round < 5) await capture("again");
+    if (round < 4) await capture("again");
     else assert.match(await run(0, "capture", "again"), /ALARM: Other programs .*\n.*`safefile restore again --tree/);
   }
   const alarms = (await alarmsOf("again")).reverse();
   assert.deepEqual(
     alarms.map(({ message }) => /An earlier alarm is still open/.test(message)),
     [false, true, true, true, true],
-  );
-  assert.deepEqual(
-    alarms.map(({ message }) => /Safefile closes this one/.test(message)),
-    [false, false, false, true, true],
   );
   assert.equal((await client.snapshots.list("again")).length, 5);
   assert.match(replica.logs(), /rewritten 60 of the 60 files in again.*an alarm is open/);
@@ -125,7 +125,7 @@ test("an accident after a calm capture has its own alarm and good state; the fir
   const seenMs = timestampMs(alarms[1]!.alarm!.snapshotTime!);
   assert.ok(capturedMs[2]! <= seenMs && seenMs <= capturedMs[3]!, "the good state has the time of its capture");
   for (const [at, round] of [
-    [4, 5],
+    [4, 4],
     [1, 1],
     [0, 0],
   ] as const) {

@@ -1,7 +1,7 @@
 /** Which of its own snapshots the service keeps, over times that no test can wait for. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { afterQuiet, beginningOf, WINDOW_MS, withinLimit } from "../../services/capture/alarms/precautions.js";
+import { withinLimit } from "../../services/capture/alarms/precautions.js";
 import { type Keep, keptBy } from "../../services/model/restore-points.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 
@@ -25,40 +25,10 @@ test("each rule keeps the newest capture of its periods, and skips periods witho
   assert.deepEqual(kept({ last: 1 }, ["2099-01-01T00:00", "2027-01-01T00:00"]), ["2027-01-01T00:00"]);
 });
 
-/** Captures at an interval: `x` finds losses, `.` is calm, `k` is killed. Returns the precautions that are left. */
-function after(story: string, intervalMs: number): readonly Snapshot[] {
-  let all: readonly Snapshot[] = [];
-  for (const [id, kind] of [...story].entries()) {
-    const [earlier, nowMs] = [all.map((each) => each.id), id * intervalMs];
-    const isCalm = kind === ".";
-    if (!isCalm) all = [...all, { id, path: "", timeMs: nowMs, role: { is: "precaution" } } as Snapshot];
-    if (kind !== "k")
-      all = afterQuiet(all, { tree: "", own: isCalm ? undefined : id, earlier, isCalm, nowMs, lifetimeMs: 1 });
-  }
-  return all;
-}
-
-test("precautions reach back over the window and over one capture, and no further", () => {
-  const ids = (story: string, intervalMs: number) => after(story, intervalMs).map(({ id }) => id);
-  assert.deepEqual(ids("xxx", 6 * WINDOW_MS), [2]);
-  assert.deepEqual(ids("x.", WINDOW_MS), []);
-  assert.deepEqual(ids("k.", 6 * WINDOW_MS), [0], "the rest of a killed capture seems calm");
-  assert.deepEqual(ids("x".repeat(23), WINDOW_MS / 10), [15, 20]);
-  assert.deepEqual(ids("xx..xx", 1_000), [0, 4]);
-});
-
-test("the good state is from before the captures that have found losses one after the other", () => {
-  const good = (story: string, all = after(story, 1_000)) => beginningOf(all, all.length - 1).id;
-  assert.deepEqual(
-    ["k", "xxk", "kk", "x.k", "x.xk"].map((story) => good(story)),
-    [0, 0, 0, 2, 2],
-  );
-});
-
 test("precautions are bounded for each tree, and long excludes push out only their own", () => {
   const left = (all: readonly Snapshot[]) => withinLimit(all, "").map(({ id }) => id);
-  const all = after("k".repeat(7), 1_000);
-  assert.deepEqual(left(all), [0, 2, 3, 4, 5, 6]);
+  const all = Array.from({ length: 17 }, (_, id) => ({ id, path: "", role: { is: "precaution" } }) as Snapshot);
+  assert.deepEqual(left(all), [...all.keys()].toSpliced(1, 1));
   const long = (each: Snapshot) => ({ ...each, path: `tree${each.id}`, exclude: ["x".repeat(200_000)] }) as never;
   assert.deepEqual(left([all[0]!, ...all.slice(1, 5).map(long), all[5]!]), [0, 3, 4, 5]);
 });

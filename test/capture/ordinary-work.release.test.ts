@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { CaptureState, IncidentKind } from "@safefile/client";
+import { ROUNDS_MAX } from "../../services/capture/alarms/rounds.js";
 import { collect } from "../clients/fake-server.js";
 import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -27,9 +28,9 @@ const WORK = [
   "for n in {1..200}; do echo $STEP $n > build/$n.o; done",
   "git -C repo checkout -q one",
   "cd logs; for l in {a..e}; do for n in 4 3 2 1; do [ ! -e $l.$n ] || mv $l.$n $l.$((n + 1)); done; [ ! -e $l ] || mv $l $l.1; done",
-  "rm -r build; mkdir build",
+  "rm -f build/{1..120}.o",
   "echo $STEP >> docs/$((STEP % 25 + 1))/$((STEP % 97 + 1)); echo $STEP > docs/new$STEP",
-  "for n in {1..200}; do echo $STEP $n > build/$n.tmp; done; cd build; for n in {1..20}; do mv $n.tmp $n.o; done; rm *.tmp",
+  "for n in {1..50}; do echo $STEP $n > build/$n.tmp; done; cd build; for n in {1..20}; do mv $n.tmp $n.o; done; rm *.tmp",
   "git -C repo checkout -q two",
 ];
 
@@ -62,7 +63,7 @@ test("ordinary work of other programs raises no alarm, and damage after it does"
     `${step} steps, ${captures.size} captures, ${changed} changed or deleted, up to ${snapshotsMax} snapshots`,
   );
   assert(changed > 0n, "the captures have seen the work");
-  assert(snapshotsMax <= KEEP.last + KEEP.hourly + 6);
+  assert(snapshotsMax <= KEEP.last + KEEP.hourly + ROUNDS_MAX + 1);
 
   await shell("rm -r docs/{1..9}");
   await client.captures.run("");

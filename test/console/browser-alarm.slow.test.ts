@@ -128,6 +128,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     for (const name of ["Deleted: 34", "Modified: 10", "Added: 30"]) await page.getByRole("button", { name }).waitFor();
     await tab.row("<u>draft<img src=x>.txt").waitFor();
     assert.equal(await page.locator("main :is(img, u)").count(), 0);
+    await tab.sees(/30 files in share\/reports got another content under the new suffix \.locked/);
     await tab.inspect("alarm-with-odd-names");
     await page.getByLabel("Filter by name").fill("reports");
     await page.getByRole("button", { name: "Deleted: 30 of 34" }).waitFor();

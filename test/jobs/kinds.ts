@@ -73,7 +73,7 @@ const CAPTURES: Kind = {
   reason: "RECOVERY_CAPTURE",
   async stuck(client, volume) {
     // No capture gets to the end of the last file while it has this size.
-    shell(volume, "mkdir top; cd top; for n in {1..50}; do echo $n > file$n; done; truncate -s 1T huge");
+    shell(volume, "mkdir top; cd top; for n in {1..50}; do echo $n > file$n; done; truncate -s 250G huge");
     const repeat = async (other: SafefileClient) =>
       (await other.captures.start("top", { requestId: "once" })).captureId;
     const id = await repeat(client);

@@ -1,4 +1,5 @@
 import {
+  AlarmEvidenceKind,
   type FileInfo,
   FileType,
   type Incident,
@@ -214,6 +215,15 @@ export function incidentDocument(incident: Incident) {
         snapshot: alarm.snapshot,
         snapshotTime: timeText(alarm.snapshotTime),
         command: alarm.command,
+        evidence: alarm.evidence.map(({ kind, files, path, example, suffix, description }) => ({
+          kind: nameOf(AlarmEvidenceKind, kind),
+          files: Number(files),
+          path,
+          example,
+          suffix,
+          description,
+        })),
+        laterSnapshot: alarm.laterSnapshot,
       },
     }),
   };

@@ -44,7 +44,7 @@ export function AlarmPage({ id }: { id: string }) {
 }
 
 function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { incident: Incident; alarm: Alarm }) {
-  const { snapshot, snapshotTime, command } = alarm;
+  const { snapshot, snapshotTime, command, evidence, laterSnapshot } = alarm;
   const { mayAdminister } = useSession();
   const [isClosing, setIsClosing] = useState(false);
   const back = useAction(() => preview({ path, point: { case: "asOfSnapshot", value: snapshot }, deleteExtra: true }));
@@ -71,6 +71,11 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { inci
       </PageHead>
       <Problem error={back.error} />
       <Notice tone="bad">{findingOf(path, alarm)}</Notice>
+      {evidence.map(({ description }) => (
+        <Notice key={description} tone="info">
+          {visible(description)}
+        </Notice>
+      ))}
       <ol class="card steps">
         <li>Stop the program that does this. Safefile does not stop it.</li>
         <li>
@@ -79,6 +84,12 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { inci
           <small>
             In a shell: <code>{visible(command)}</code>
           </small>
+          {laterSnapshot && (
+            <small>
+              <a href={linkTo("files", { path, view: "past", snapshot: laterSnapshot })}>A later state</a> has newer
+              work, and part of the damage.
+            </small>
+          )}
         </li>
         <li>
           {mayAdminister ? "Close the alarm." : "Have an administrator close the alarm."} If the change was wanted, that

@@ -28,6 +28,12 @@ export function toIncident(volume: string, incident: Incident): v1.Incident {
       snapshot: alarm.snapshot,
       snapshotTime: timestampFromMs(alarm.snapshotMs),
       command: alarm.command,
+      evidence: (alarm.evidence ?? []).map((each) => ({
+        ...each,
+        kind: v1.AlarmEvidenceKind[each.kind],
+        files: BigInt(each.files),
+      })),
+      laterSnapshot: alarm.laterSnapshot ?? "",
     },
   });
 }

@@ -1,25 +1,21 @@
 import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { History } from "../../history/history.js";
-import type { Manifest } from "../../history/manifest/manifest.js";
-import { newestState } from "../../history/snapshots/captured-states.js";
-import { type CapturedState, capturedUntil } from "../../model/captured-state.js";
-import { isWithin } from "../../model/path.js";
-import { shellWord } from "../../model/shell-word.js";
-import type { Finding, Snapshot } from "../../model/snapshot.js";
+import { isBelow, isWithin } from "../../model/path.js";
+import { type Finding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
-import { globsOf } from "../../read/query/snapshot-scope.js";
-import { orFromReserve } from "../../volume/spending.js";
-import { precautionsOf } from "./precautions.js";
+import { orFromReserve, unlessFull } from "../../volume/spending.js";
+import type { LossFiles } from "../engine/loss-files.js";
+import type { Accident, AlarmDetails } from "./accident.js";
+import { noticeOf, STAYING } from "./notice.js";
+import { LASTING_MS_MAX } from "./rounds.js";
+import { tallyNameOf } from "./tally.js";
 
-/**
- * Each alarm holds snapshots, and a build that rewrites much of a tree opens one each day. So of the open alarms of a
- * tree only these stay: no further damage pushes out the first, and alarms that nobody has closed hide no new one.
- */
-const STAYING = { first: 3, last: 2 };
-const CALM_MIN = 5;
+const SWEEP_MS = 3_600_000;
+
+const detailsNameOf = (incident: string): string => `alarm.${incident}`;
 
 /**
  * Opens and closes alarms. The manifest decides: an alarm is open while it has the snapshots of its good state. The
@@ -28,74 +24,79 @@ const CALM_MIN = 5;
 export class Alarms {
   /** The open alarms whose incidents are on the volume. */
   private recorded = new Set<string>();
+  private sweptMs = performance.now();
 
   constructor(
-    private readonly history: Pick<History, "snapshotting" | "snapshots" | "captures" | "manifests">,
+    private readonly history: Pick<History, "snapshotting" | "snapshots" | "manifests">,
     private readonly incidents: Pick<Incidents, "ledger" | "keep" | "end" | "open" | "close">,
+    private readonly files: LossFiles,
     /** Called at the replica that has recorded the incident. */
     private readonly onOpened: (incident: string, message: string) => void,
   ) {}
 
-  /**
-   * Whether an open alarm stands for what happens to the tree now. While its damage goes on, a second one would only offer
-   * a more damaged state. After a calm capture, damage is another accident, and the work in between needs its own good state.
-   */
-  async covers(tree: string): Promise<boolean> {
-    const newest = (await this.findingsOf(tree)).at(-1);
-    if (!newest) return false;
-    const seeing = (await this.history.captures()).filter(({ path }) => isWithin(tree, path));
-    return !seeing.some(({ states }) => states.some((state) => isCalmAfter(newest, state)));
-  }
-
-  /** Oldest first. An open alarm above the tree stands for the losses since the others. */
-  async precautionsToJudge(tree: string): Promise<Snapshot[]> {
-    const sinceMs = (await this.findingsOf(tree)).at(-1)?.timeMs ?? 0;
-    return precautionsOf(await this.history.snapshots(), tree).filter(({ timeMs }) => timeMs > sinceMs);
-  }
-
-  /** Of the open alarms that keep the tree, oldest first. */
-  private async findingsOf(tree: string): Promise<Finding[]> {
-    const findings: Finding[] = [];
-    for (const each of await this.history.snapshots())
-      if (each.role?.is === "good state" && each.role.finding && isWithin(tree, each.path))
-        if (tree === each.path || !(await globsOf(each).excludesAllBelow(tree))) findings.push(each.role.finding);
-    return findings;
-  }
-
-  /** Keeps all precautions of the tree from now on, and names `good` as the one to go back to. */
-  async open(good: Snapshot, finding: Finding): Promise<void> {
+  /** If the good state is that of an open alarm, the new alarm replaces that one. `known` were open before the count. */
+  async open({ good, latest, details }: Accident, finding: Finding, known: readonly OpenAlarm[]): Promise<void> {
     const incident = ulid();
+    const replaced = openAlarmsIn([good])[0]?.incident;
     const change = (all: readonly Snapshot[]): readonly Snapshot[] => {
+      const told = all.filter(
+        ({ id, path, role }) =>
+          path === good.path &&
+          id >= good.id &&
+          (role?.is === "precaution" || (role?.is === "good state" && role.incident === replaced)),
+      );
       // Another capture has judged the same damage.
-      if (all.some(({ id, path, role }) => path === good.path && role?.is === "good state" && id >= good.id))
-        return all;
-      const kept = precautionsOf(all, good.path);
-      // Somebody may have deleted it meanwhile.
-      const named = kept.findLast(({ id }) => id <= good.id) ?? kept[0];
-      return all.map((each) => {
-        const role = { is: "good state", incident, ...(each === named && { finding }) } as const;
-        return kept.includes(each) ? { ...each, expireMs: undefined, role } : each;
+      if (alarmsOf(all, good.path).some((id) => !known.some((each) => each.incident === id)))
+        return all.filter((each) => !told.includes(each) || each.role?.is !== "precaution");
+      return all.flatMap((each) => {
+        if (!told.includes(each)) return each;
+        // The first is `good`, unless somebody has deleted that meanwhile.
+        const role = { is: "good state", incident, ...(each === told[0] && { finding }) } as const;
+        return role.finding || each.id === latest.id ? { ...each, expireMs: undefined, role } : [];
       });
     };
     // The damage may have filled the volume (I20).
+    await this.files.write(detailsNameOf(incident), details).catch(unlessFull);
     await orFromReserve(() => this.history.snapshotting.revise(change));
-    await orFromReserve(() => this.look());
+    await this.look();
     for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
       await this.close(id);
   }
 
-  /** Records the incidents that are missing. */
+  /** Undefined for an alarm of version 0.4.0, and on a rebuilt volume. */
+  async detailsOf(incident: string): Promise<AlarmDetails | undefined> {
+    return (await this.files.read<AlarmDetails>(detailsNameOf(incident)))?.header;
+  }
+
+  /** Records the incidents that are missing. Now and then it removes the files that nothing needs any more. */
   async look(): Promise<void> {
-    const open = new Set<string>();
-    const { manifest } = this.history.manifests.known;
-    for (const snapshot of manifest.snapshots ?? []) {
-      const { role } = snapshot;
-      if (role?.is !== "good state" || !role.finding) continue;
-      const notice = !this.recorded.has(role.incident) && noticeOf(manifest, snapshot, role.finding);
-      if (notice && (await this.incidents.keep(role.incident, notice))) this.onOpened(role.incident, notice.message);
-      open.add(role.incident);
-    }
-    this.recorded = open;
+    const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
+    for (const alarm of open) if (!this.recorded.has(alarm.incident)) await orFromReserve(() => this.record(alarm));
+    this.recorded = new Set(open.map(({ incident }) => incident));
+    if (performance.now() - this.sweptMs < SWEEP_MS) return;
+    this.sweptMs = performance.now();
+    const kept = open.flatMap(({ incident, good }) => [detailsNameOf(incident), tallyNameOf(good.path)]);
+    await this.files.sweep(Date.now() - LASTING_MS_MAX, new Set(kept));
+  }
+
+  /** Records the incident of an alarm, then ends those that it replaces. */
+  private async record(open: OpenAlarm): Promise<void> {
+    const { incidents, history } = this;
+    const same = (await incidents.ledger.all())
+      .map(({ incident }) => incident)
+      .filter(({ alarm, resolveTimeMs }) => alarm?.snapshot === open.good.name && resolveTimeMs === undefined);
+    const isSequel = same.some(({ id }) => id !== open.incident);
+    const notice = noticeOf(history.manifests.known.manifest, open, await this.detailsOf(open.incident), isSequel);
+    if (await incidents.keep(open.incident, notice)) this.onOpened(open.incident, notice.message);
+    if (!isSequel) return;
+    // `open` itself may be the one that was replaced.
+    const current = alarmsOf(await history.snapshots(), open.good.path);
+    for (const id of [open.incident, ...same.map((each) => each.id)]) if (!current.includes(id)) await this.end(id);
+  }
+
+  private async end(id: string): Promise<void> {
+    await orFromReserve(() => this.incidents.end(id));
+    await this.files.remove(detailsNameOf(id));
   }
 
   /** For each alarm, open or closed, the snapshots that may hold its damage. */
@@ -133,23 +134,26 @@ export class Alarms {
     const isKept = ({ role }: Snapshot): boolean => role?.is === "good state" && role.incident === id;
     const kept = (await this.history.snapshots()).filter(isKept);
     const { manifest } = this.history.manifests.known;
-    const [named] = kept.flatMap((each) =>
-      each.role?.is === "good state" && each.role.finding ? noticeOf(manifest, each, each.role.finding) : [],
-    );
+    const [named] = openAlarmsIn(kept).map((each) => noticeOf(manifest, each, undefined, false));
     const incident = (await find()) ?? (named && { ...UNNAMED, ...named, id });
     if (incident?.kind !== "ALARM") {
       const problem = incident ? "names an incident that is no alarm, and ends by itself" : "names no incident";
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
+    const sequel = openAlarmsIn(manifest.snapshots ?? []).find(({ good }) => good.name === incident.alarm?.snapshot);
+    if (sequel && sequel.incident !== id) {
+      const problem = `names an alarm whose damage went on: check and close ${sequel.incident}, which has replaced it`;
+      throw new ArgumentInvalidError({ field: "incident_id", problem });
+    }
     // The earlier precautions of trees further down would raise the same alarm again.
     const goes = (each: Snapshot) =>
       isKept(each) ||
-      (each.role?.is === "precaution" && isWithin(each.path, incident.path) && each.timeMs <= incident.createTimeMs);
+      (each.role?.is === "precaution" && isBelow(each.path, incident.path) && each.timeMs <= incident.createTimeMs);
     // The marks follow from the good state, so they are stored before it goes.
     await orFromReserve(() => this.storeSuspects(id));
     if (kept.length > 0)
       await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !goes(each))));
-    await orFromReserve(() => this.incidents.end(id));
+    await this.end(id);
     const wasOpen = incident.resolveTimeMs === undefined;
     return { incident: { resolveTimeMs: Date.now(), ...((await find()) ?? incident) }, wasOpen };
   }
@@ -167,35 +171,4 @@ const suspectsIn = (all: readonly Snapshot[]): Suspects[] =>
 
 /** The incidents of the open alarms of exactly that tree, oldest first. */
 const alarmsOf = (all: readonly Snapshot[], tree: string): string[] =>
-  all.flatMap(({ path, role }) => (path === tree && role?.is === "good state" && role.finding ? role.incident : []));
-
-/** Whether a capture after the finding has found nothing, or a hundredth of the files lost at most. */
-function isCalmAfter({ timeMs, files }: Finding, { endMs, lastMs, counts }: CapturedState): boolean {
-  if (lastMs <= timeMs) return false;
-  return lastMs > endMs || (counts !== undefined && counts.changed + counts.deleted <= Math.max(CALM_MIN, files / 100));
-}
-
-function noticeOf({ snapshots = [], captures }: Manifest, snapshot: Snapshot, { timeMs, ...finding }: Finding) {
-  const { id, name, path } = snapshot;
-  // The snapshot is made after the damage. Of other programs' work it has what the capture before it saw.
-  const seenMs = newestState(capturedUntil(captures, snapshot.timeMs) ?? [], path)?.lastMs;
-  const snapshotMs = Math.min(snapshot.timeMs, seenMs ?? snapshot.timeMs);
-  const { files, deleted, rewritten, isGone } = finding;
-  const word = shellWord(path.startsWith("-") ? `./${path}` : path || ".");
-  const command = `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
-  const what = isGone
-    ? `${path} is gone: another program has deleted or renamed it, with ${deleted} ${deleted === 1 ? "file" : "files"}.`
-    : `Other programs have deleted ${deleted} and rewritten ${rewritten} of the ${files} files in ${path || "the volume"}.`;
-  const isSecond = snapshots.some(
-    (each) => each.id < id && each.role?.is === "good state" && each.role.finding && isWithin(path, each.path),
-  );
-  const earlier = isSecond ? " An earlier alarm is still open: unless its damage was undone, go back by that one." : "";
-  const before = snapshots.filter((each) => each.id < id);
-  const limit =
-    alarmsOf(before, path).length < STAYING.first
-      ? ""
-      : ` While ${STAYING.first} earlier alarms of this tree are open, Safefile closes this one after ${STAYING.last} later ones.`;
-  const message = `${what}${earlier}${limit} Its state before that is kept until this incident is closed. To go back, stop the cause and run \`${command}\`.`;
-  const alarm = { ...finding, snapshot: name, snapshotMs, command };
-  return { kind: "ALARM" as const, createTimeMs: timeMs, path, message, alarm };
-}
+  openAlarmsIn(all).flatMap(({ good, incident }) => (good.path === tree ? incident : []));

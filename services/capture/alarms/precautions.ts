@@ -1,26 +1,58 @@
-/**
- * The snapshots that wait to become the good state of an alarm. One is made before each capture that may store damage:
- *
- *     new       it does not expire, so it outlasts a capture that fails or is killed
- *     judged    a capture has ended without an alarm. Later captures still count their losses from it
- *     over      a capture has found the tree calm since, so later damage is no sequel of what followed this one
- *
- * Each function takes all snapshots of the volume, oldest first, and returns what they should become.
- */
-import type { Snapshot } from "../../model/snapshot.js";
+/** The snapshots that wait to become the good state of an alarm. One is made before a capture stores losses. */
+import { ulid } from "ulid";
+import type { History } from "../../history/history.js";
+import { newestState } from "../../history/snapshots/captured-states.js";
+import type { CapturedTree } from "../../model/captured-state.js";
+import { excludesFor } from "../../model/exclude.js";
+import { isBelow, isWithin } from "../../model/path.js";
+import { datedName, type Snapshot } from "../../model/snapshot.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
+import { orFromReserve } from "../../volume/spending.js";
+import { ROUNDS_MAX, UNSCHEDULED_MS } from "./rounds.js";
+import type { Tally } from "./tally.js";
 
-/** Losses add up over this time, and always over two captures. So a short interval misses nothing that a long one sees. */
-export const WINDOW_MS = 10 * 60_000;
-const OF_TREE_MAX = 6;
+/** Kills and older replicas leave precautions that no round has. */
+const OF_TREE_MAX = 2 * ROUNDS_MAX;
 /** Every swap of the manifest writes them all. */
 const BYTES_MAX = 512 * 1024;
 
+/** All snapshots of the volume, oldest first. */
 type All = readonly Snapshot[];
+type Scope = Pick<Snapshot, "path" | "exclude">;
 
 export const precautionsOf = (all: All, tree: string): Snapshot[] =>
   all.filter(({ path, role }) => path === tree && role?.is === "precaution");
 
-const isOver = ({ role }: Snapshot): boolean => role?.is === "precaution" && role.isOver === true;
+/** Keeps the history of a tree as it is, also on a full volume. The snapshot does not expire before `asNeededBy`. */
+export async function takePrecaution(history: History, scope: Scope, signal: AbortSignal | undefined) {
+  const { path, exclude } = scope;
+  // Only where a capture has looked does a path without a revision prove that nothing was there.
+  const last = await lastWhole(history, scope);
+  const inTree = (last?.uncaptured ?? [path]).flatMap((each) =>
+    isWithin(each, path) ? each : isWithin(path, each) ? path : [],
+  );
+  const precaution = {
+    name: datedName("before", Date.now(), ulid()),
+    path,
+    exclude: [...new Set([...exclude, ...(last ? excludesFor(path, last.path, last.exclude) : [])])],
+    hasCapture: last !== undefined,
+    uncaptured: inTree,
+    leftOut: last && (last.path === path || inTree.length > 0) ? last.leftOut : 0,
+    role: { is: "precaution" } as const,
+  };
+  return await orFromReserve(() => history.snapshotting.createOwn(precaution, (all) => withinLimit(all, path), signal));
+}
+
+/** The newest complete capture that has seen the tree. One that has excluded more than `exclude` comes last. */
+async function lastWhole(history: History, { path, exclude }: Scope) {
+  const seeing: CapturedTree[] = [];
+  for (const each of await history.captures())
+    if (!(isBelow(path, each.path) && (await globsOf(each).excludesAllBelow(path)))) seeing.push(each);
+  const asWide = seeing.filter((each) =>
+    excludesFor(path, each.path, each.exclude).every((one) => exclude.includes(one)),
+  );
+  return newestState(asWide, path) ?? newestState(seeing, path);
+}
 
 const bytesOf = (snapshot: Snapshot): number => Buffer.byteLength(JSON.stringify(snapshot));
 
@@ -41,32 +73,15 @@ export function withinLimit(all: All, tree: string): All {
   return all.filter((each) => !gone.has(each));
 }
 
-/** The precaution before the first of the captures that have found losses one after the other, up to `precautions[at]`. */
-export const beginningOf = (precautions: All, at: number): Snapshot =>
-  precautions[precautions.slice(0, at).findLastIndex(isOver) + 1] as Snapshot;
-
-/** A capture that has reached its end without an alarm. */
-export interface Quiet {
-  readonly tree: string;
-  /** The id of the precaution that it has made. */
-  readonly own: number | undefined;
-  /** The ids of those from before its walk, if it has seen the whole tree. Others may belong to a capture under way. */
-  readonly earlier: readonly number[];
-  readonly isCalm: boolean;
-  readonly nowMs: number;
-  /** Reaches beyond the next capture. */
-  readonly lifetimeMs: number;
-}
-
-export function afterQuiet(all: All, { tree, own, earlier, isCalm, nowMs, lifetimeMs }: Quiet): All {
-  const last = precautionsOf(all, tree).findLast(({ id }) => own === undefined || id < own);
-  const isSequel = last?.expireMs !== undefined && !isOver(last) && nowMs - last.timeMs < WINDOW_MS / 2;
+/** Lets the precautions of a tree last as long as their losses count. */
+export function asNeededBy(all: All, tree: string, tally: Tally): All {
+  const own = precautionsOf(all, tree);
   return all.flatMap((each) => {
-    if (each.role?.is !== "precaution") return each;
-    const judged = each.expireMs === undefined ? { ...each, expireMs: nowMs + lifetimeMs } : each;
-    if (each.id === own) return isCalm || isSequel ? [] : judged;
-    if (!earlier.includes(each.id)) return each;
-    if (judged === each && nowMs - each.timeMs >= WINDOW_MS) return [];
-    return isCalm && judged === each && !isOver(each) ? { ...each, role: { is: "precaution", isOver: true } } : judged;
+    if (!own.includes(each)) return each;
+    // One that the tally has never had may belong to a capture under way.
+    const unknownMs = tally.snapshotIds.has(each.id) ? 0 : (each.expireMs ?? each.timeMs + UNSCHEDULED_MS);
+    const expireMs = tally.endMsOf(each.id) ?? unknownMs;
+    if (expireMs <= tally.timing.nowMs) return [];
+    return expireMs === each.expireMs ? each : { ...each, expireMs };
   });
 }

@@ -1,6 +1,7 @@
 import { VolumeFullError } from "../../errors/index.js";
 import { fromPack } from "../../history/packs/failures.js";
 import { memory } from "../../memory/budget.js";
+import { forEachInSlices } from "../../model/event-loop.js";
 import { isWithin } from "../../model/path.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
@@ -28,7 +29,7 @@ const FOUND_MAX = 16_000;
  */
 export class Captures {
   readonly tidings: Tidings;
-  private readonly comparison: Comparison;
+  readonly comparison: Comparison;
   private running = 0;
 
   constructor(private readonly dependencies: CaptureDependencies) {
@@ -90,23 +91,29 @@ export class Captures {
       }
   }
 
-  /**
-   * The room that a capture may need, from the sizes and times of the entries. It opens no file. With `isForFound` it ends
-   * as soon as there will be no `found`, and its sums are too low then.
-   */
-  estimate(scope: CaptureScope, isForFound = false): Promise<CaptureEstimate> {
-    return tracedStage("capture.scan", () => this.scan(scope, isForFound));
+  /** The room that a capture may need, from the sizes and times of the entries. `see` gets each entry of `walk`. */
+  estimate(scope: CaptureScope, see?: (item: Item) => void): Promise<CaptureEstimate> {
+    return tracedStage("capture.scan", () => this.scan(scope, see));
   }
 
-  private async scan(scope: CaptureScope, isForFound: boolean): Promise<CaptureEstimate> {
+  /** The entries of a scope with their heads. It opens no file. */
+  async *walk(scope: CaptureScope): AsyncGenerator<Item[]> {
     const { dependencies, comparison } = this;
+    for await (const items of tripsOf(dependencies, comparison.scanner, scope)) {
+      await comparison.readHeads(items.filter(({ verdict }) => verdict === "open"));
+      for (const item of items) item.record = undefined;
+      yield items;
+    }
+  }
+
+  private async scan(scope: CaptureScope, see: ((item: Item) => void) | undefined): Promise<CaptureEstimate> {
+    const { dependencies } = this;
     let [entries, sizeBytes] = [0, 0];
     // An upgrade would come between this walk and the capture, and move the heads.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
-    for await (const items of tripsOf(dependencies, comparison.scanner, scope)) {
-      const open = items.filter(({ verdict }) => verdict === "open");
-      await comparison.readHeads(open);
-      for (const { head, walked } of open.filter(({ verdict }) => verdict === "open")) {
+    for await (const items of this.walk(scope)) {
+      if (see) await forEachInSlices(items, see);
+      for (const { head, walked } of items.filter(({ verdict }) => verdict === "open")) {
         const stat = walked?.stat;
         // The service has written it. If only its attributes have changed since, they need hardly any room.
         if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
@@ -116,10 +123,9 @@ export class Captures {
       }
       if (!found) continue;
       for (const item of items)
-        if (item.verdict !== "same") found.items.push(Object.assign(item, { record: undefined }));
+        if (item.verdict !== "same") found.items.push(item);
         else if (item.walked) found.unchanged += 1;
       if (found.items.length > FOUND_MAX) found = undefined;
-      if (!found && isForFound) break;
     }
     return { entries, sizeBytes, freeBytes: await freeBytesOf(dependencies.volume), found };
   }

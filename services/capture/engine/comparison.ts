@@ -111,7 +111,8 @@ export class Comparison {
     });
   }
 
-  private async outdated(items: readonly Item[]): Promise<Item[]> {
+  /** Those of `items` whose heads have changed since they were read. */
+  async outdated(items: readonly Item[]): Promise<Item[]> {
     const { volume, archive, revisions, batons } = this.dependencies;
     const hot = await hotAmong(
       volume,

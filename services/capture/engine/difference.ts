@@ -27,7 +27,16 @@ export interface LeftOutEntry {
   /** Printable. It ends with a slash for the entries of a directory that cannot be listed. */
   readonly path: string;
   /** "reserved" names belong to the file system or to Safefile, such as `.nfs0001`. */
-  readonly reason: "name" | "reserved" | "special" | "mount" | "unreadable" | "changing" | "locked";
+  readonly reason:
+    | "name"
+    | "reserved"
+    | "special"
+    | "mount"
+    | "unreadable"
+    | "changing"
+    | "hollow"
+    | "locked"
+    | "withheld";
   /** Follows the path in a sentence. */
   readonly why: string;
   readonly position: string;
@@ -38,6 +47,7 @@ export type Difference = PathDifference | LeftOutEntry;
 const WHY = {
   mount: "is a mount point, or lies below one",
   special: "is a special file: a socket, a FIFO or a device",
+  hollow: "is a sparse file of 256 GiB or more with next to no data, whose digest would stall the capture: exclude it",
   changing: "changed each time while it was read",
 };
 

@@ -70,7 +70,7 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
 export const needsNoLook = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   isProven(head, stat) && !mayLackDetails(head!, stat!);
 
-export function leaveOut(item: Item, reason: "locked" | "changing", why: string): void {
+export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld", why: string): void {
   item.verdict = "left out";
   item.leftOut = { state: "left out", path: item.path, reason, why, position: item.key };
 }

@@ -32,6 +32,8 @@ export interface CaptureRequest extends CaptureScope {
   readonly underLock?: LeaseId | undefined;
   /** From an estimate of the same scope, in the place of a walk. The capture uses it up. */
   readonly found?: Found | undefined;
+  /** May change the verdict of an entry. It is called before the entry is examined, and again afterwards. */
+  readonly screen?: ((item: Item) => void) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
   readonly onProgress?: ((progress: CaptureProgress) => unknown) | undefined;
   /** Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`. */

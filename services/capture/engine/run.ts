@@ -62,7 +62,9 @@ export class CaptureRun {
     await using lenders = new Lenders(dependencies, comparison, request, examining, ownBytesMax);
     const examine = async (items: Item[]) => {
       const { erasures } = (await archive.manifests.current()).manifest;
+      for (const item of items) request.screen?.(item);
       await comparison.examine(items, examining);
+      for (const item of items) request.screen?.(item);
       return { items, erasures };
     };
     const isForOlder = !dependencies.archive.allows("exactTrees");

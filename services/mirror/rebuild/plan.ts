@@ -21,6 +21,7 @@ export interface Wanted {
   readonly revision: number;
   readonly type: "file" | "link" | "directory";
   readonly sizeBytes: number;
+  readonly mtimeNs: bigint;
   readonly timeMs: number;
   readonly isOfSnapshot: boolean;
 }
@@ -42,9 +43,9 @@ export interface Selection {
 export async function planOf(archive: Archive, { tree, snapshot }: Selection, report: RebuildReport): Promise<Plan> {
   const progress = report.begin("plan");
   const entries = new Map<FilePath, Wanted>();
-  const want = ({ path, type, revision, sizeBytes, timeMs }: HeadEntry, isOfSnapshot: boolean): void => {
+  const want = ({ path, type, revision, sizeBytes, mtimeNs, timeMs }: HeadEntry, isOfSnapshot: boolean): void => {
     if (type !== "nothing" && type !== "forgotten")
-      entries.set(path, { revision, type, sizeBytes, timeMs, isOfSnapshot });
+      entries.set(path, { revision, type, sizeBytes, mtimeNs, timeMs, isOfSnapshot });
   };
   const globs = snapshot && globsOf(snapshot);
   const { manifest } = await archive.manifests.current();

@@ -14,6 +14,7 @@ import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
 import { type MirrorSource, type MirrorStore, VersionsRefusedError } from "../stores/store.js";
+import { noteOwnDifferences } from "./alarms.js";
 import { type Choice, chooseState } from "./choice.js";
 import { Fetching } from "./fetching.js";
 import { firstManifest, installManifest } from "./first-manifest.js";
@@ -168,6 +169,7 @@ class Rebuild {
         `That state has nothing at ${JSON.stringify(tree)}. Run the command with other options: it keeps what it has fetched.`,
       );
     await workplace.writeNote(note);
+    await noteOwnDifferences(archive, selection, plan);
     await using packs = new WrittenPacks(workplace, note);
     const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };
     const written = await new LiveTree(parts, plan).write();

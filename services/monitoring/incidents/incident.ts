@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { EVIDENCE_KINDS } from "../../model/damage.js";
 
 export const INCIDENT_KINDS = [
   "REPLICA_DEAD",
@@ -17,6 +18,15 @@ export const INCIDENT_KINDS = [
   "ALARM",
 ] as const;
 export type IncidentKind = (typeof INCIDENT_KINDS)[number];
+
+const DescribedEvidence = z.object({
+  kind: z.enum([...EVIDENCE_KINDS, "DIRECTORY_LOST"]),
+  files: z.number(),
+  path: z.string(),
+  example: z.string(),
+  suffix: z.string(),
+  description: z.string(),
+});
 
 /**
  * A record of something that went wrong, in the form in which the volume keeps it. It may name paths, since it lies on
@@ -44,6 +54,8 @@ export const Incident = z.object({
     .object({
       ...{ files: z.number(), deleted: z.number(), rewritten: z.number(), isGone: z.boolean() },
       ...{ captureId: z.string(), snapshot: z.string(), snapshotMs: z.number(), command: z.string() },
+      evidence: z.array(DescribedEvidence).optional(),
+      laterSnapshot: z.string().optional(),
     })
     .optional(),
 });

@@ -44,6 +44,8 @@ export const bodyOf = ({ type, timeMs, incident }: WebhookEvent, volume: string)
         snapshot: incident.alarm.snapshot,
         snapshotTime: timeText(incident.alarm.snapshotMs),
         command: incident.alarm.command,
+        evidence: (incident.alarm.evidence ?? []).map((each) => ({ ...each, kind: each.kind.toLowerCase() })),
+        laterSnapshot: incident.alarm.laterSnapshot ?? "",
       },
     },
   });

@@ -5,6 +5,7 @@ import type { RevisionId } from "../../model/loan.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import { linkOnce } from "../../volume/repeats.js";
+import { sparseReader } from "../../volume/sparse-reader.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
 import { Chains, type RevisionContents, type RootReader } from "./chain.js";
@@ -64,7 +65,8 @@ export class Store {
 
   /** The checksums for the body of a new object with the bytes of `file`, in a record with `paths` paths. */
   async sumsOf(file: Handle, sizeBytes: number, paths: number): Promise<Pick<ObjectBody, "sums">> {
-    const sums = this.allows("blockSums") && (await blockSumsOf(readHandle(file, 0, sizeBytes), sizeBytes, paths));
+    const chunks = readHandle(sparseReader(this.volume, file), 0, sizeBytes);
+    const sums = this.allows("blockSums") && (await blockSumsOf(chunks, sizeBytes, paths));
     return sums ? { sums } : {};
   }
 
@@ -223,7 +225,7 @@ export class Store {
     try {
       await using open = await this.open(object);
       if ((await open.stat()).sizeBytes !== content.sizeBytes) throw new ContentCorruptError(`object ${object}`);
-      for await (const chunk of readHandle(open, from, to)) {
+      for await (const chunk of readHandle(sparseReader(this.volume, open), from, to)) {
         position += chunk.length;
         yield chunk;
       }
@@ -274,7 +276,7 @@ export function ownerOf(object: string): { operation: OperationId; part: number 
 const shardOf = (object: string): string => (object.split(".")[1] ?? "").slice(-2).padStart(2, "0");
 
 /** The bytes of an open file from `from` to `to`, each chunk in a buffer of its own. It reads one chunk ahead. */
-export async function* readHandle(handle: Handle, from: number, to: number): AsyncGenerator<Uint8Array> {
+export async function* readHandle(handle: Pick<Handle, "read">, from: number, to: number): AsyncGenerator<Uint8Array> {
   const readAt = async (position: number): Promise<Uint8Array> => {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - position));
     return chunk.subarray(0, await handle.read(chunk, position));

@@ -19,6 +19,7 @@ import { linkContent } from "../../model/link.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
+import { isHollow, sparseReader } from "../sparse-reader.js";
 import { threadVolumes } from "../thread.js";
 import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume, type Xattrs } from "../volume.js";
 import {
@@ -177,15 +178,16 @@ async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Re
   return bytes && isUnchanged(stat, await statAnew(volume, live)) ? { ...plain, bytes } : undefined;
 }
 
-async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Entry | undefined> {
+async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Looked | undefined> {
   const { sink, signal, takesUnsteady } = reading;
   const [xattrs, acl] = await attributesOf(volume, live);
   const entry: Entry = { is: "entry", stat, xattrs, acl };
   const isYoung = stat.ctimeNs >= reading.settledNs;
-  await using file = await open(volume, live, isYoung);
+  await using file = await openLive(volume, live, isYoung);
   const opened = await file.stat();
   if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
   if (!reading.reads(stat.sizeBytes)) return entry;
+  if (await isHollow(file, stat.sizeBytes)) return { is: "hollow" };
   // The open file answers without a trip for each directory on the way. To rename or replace it sets its change time, too.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
   const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
@@ -193,7 +195,7 @@ async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Rea
   const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
   const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
     if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);
-    return await digestOf(file, sizeBytes, { sink: to, signal }, goesOn);
+    return await digestOf(sparseReader(volume, file), sizeBytes, { sink: to, signal }, goesOn);
   };
   const { sha256, sizeBytes } = await digest(stat.sizeBytes, sink, takesUnsteady ? undefined : mayCount);
   const after = await statNow();
@@ -206,7 +208,7 @@ async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Rea
     : undefined;
 }
 
-async function open(volume: Volume, live: LiveName, isYoung: boolean): Promise<Handle> {
+export async function openLive(volume: Volume, live: LiveName, isYoung: boolean): Promise<Handle> {
   const local = threadVolumes.get(volume);
   if (local) return new PosixHandle(pool, await openUntouched(live.at), local.onDurabilityError, true);
   // The cache of a network volume may hold older pages of a file that has just changed.
@@ -215,7 +217,7 @@ async function open(volume: Volume, live: LiveName, isYoung: boolean): Promise<H
 
 /** Reads up to `sizeBytes`. It reads less if the file ends early, or once `goesOn` says no. */
 async function digestOf(
-  file: Handle,
+  file: Pick<Handle, "read">,
   sizeBytes: number,
   { sink, signal }: Pick<Reading, "sink" | "signal">,
   goesOn: (() => Promise<boolean>) | undefined,

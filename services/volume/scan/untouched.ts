@@ -11,6 +11,7 @@ const lseek = libc.func("int64_t lseek(int fd, int64_t offset, int whence)");
 
 const O_CLOEXEC = 0o2000000;
 const SEEK_DATA = 3;
+const SEEK_HOLE = 4;
 const READ = constants.O_RDONLY | OPEN_PLAIN | O_CLOEXEC;
 
 /** Opens `name` for reading. Only its owner and root may leave the access time alone, so others get EPERM at first. */
@@ -36,6 +37,12 @@ export const openUntouched = (path: string): Promise<number> =>
 export const awaitWritesSync = (fd: number): void => void lseek(fd, 0, SEEK_DATA);
 
 export const awaitWrites = (fd: number): Promise<unknown> => callInPool(lseek, fd, 0, SEEK_DATA).catch(() => undefined);
+
+/** Where the next data begins, from `position` on. Throws ENXIO if only a hole is left. */
+export const nextData = (fd: number, position: number): Promise<number> => callInPool(lseek, fd, position, SEEK_DATA);
+
+/** Likewise. The end of the file counts as a hole. */
+export const nextHole = (fd: number, position: number): Promise<number> => callInPool(lseek, fd, position, SEEK_HOLE);
 
 let entries: Buffer | undefined;
 

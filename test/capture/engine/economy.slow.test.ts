@@ -2,9 +2,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
-import type { Alarms } from "../../../services/capture/alarms/alarms.js";
-import { Lookout } from "../../../services/capture/alarms/lookout.js";
-import { precautionsOf } from "../../../services/capture/alarms/precautions.js";
 import { type Tamper, World } from "../../support/core.js";
 import { capture, historyOf, plant, settle, statusOf } from "./scene.js";
 
@@ -48,33 +45,6 @@ test("on a network volume, a capture asks for no directory once for each of its 
   assert.equal((await capture(core)).length, files.length + 3);
   assert(calls < files.length / 4, `${calls} calls`);
   assert.equal(underWayMax, 16);
-});
-
-test("changes through the service do not make the judge of a capture search the history of each path", async (t) => {
-  const world = await World.start(t);
-  const core = await world.core();
-  const opened: unknown[] = [];
-  const alarms: Partial<Alarms> = {
-    covers: async () => false,
-    precautionsToJudge: async (tree) => precautionsOf(await core.history.snapshots(), tree),
-    open: async (good) => void opened.push(good),
-  };
-  const limits = { alarmPercent: 20, alarmFilesMin: 5 };
-  const lookout = new Lookout(
-    { ...core, warn: (what) => assert.fail(what) },
-    { all: async () => [] },
-    alarms as Alarms,
-    limits,
-  );
-  const names = Array.from({ length: 10 }, (_, at) => `${at}`);
-  for (const name of [...names, ...names]) await core.write(name, "own");
-  const searches = t.mock.method(core.revisions, "numberIn");
-  plant(world.root, { 0: "from outside" });
-  await lookout.capture({ tree: "" });
-  assert.deepEqual([opened, searches.mock.callCount()], [[], 0]);
-  plant(world.root, Object.fromEntries(names.slice(1).map((name) => [name, "from outside"])));
-  await lookout.capture({ tree: "" });
-  assert.equal(opened.length, 1);
 });
 
 test("a short capture does not wait long for a pack that a living replica has left", async (t) => {

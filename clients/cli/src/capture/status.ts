@@ -22,16 +22,17 @@ const LINES_MAX = 20;
 export interface StatusFlags extends ExcludeFlags {
   readonly all?: boolean;
   readonly check?: boolean;
+  readonly checkSafe?: boolean;
 }
 
 /** `status [PATH]`. Returns the exit code. */
 export async function status(context: CommandContext, typed: string | undefined, flags: StatusFlags): Promise<number> {
   const { output } = context;
-  const { all = false, check = false } = flags;
+  const { all = false, check = false, checkSafe = false } = flags;
   const path = volumePath(typed ?? "");
   const exclude = await treeExcludes(context, path, flags);
   // A script must get its exit code, even if nobody reads the list.
-  if (!check) output.onlyPrints();
+  if (!check && !checkSafe) output.onlyPrints();
   const entriesMax = all || output.json ? 0 : LINES_MAX;
   const { summary, listed } = await list(context, path, { exclude, fold: !all, entriesMax }).catch((error: unknown) =>
     withHint(context, path, error),
@@ -64,7 +65,9 @@ export async function status(context: CommandContext, typed: string | undefined,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,
   );
-  return check && !isProtected ? EXIT.unprotected : EXIT.ok;
+  if (checkSafe && !isJudged)
+    throw new CliError("This replica is too old for --check-safe. Upgrade it, or read `alarms` from --json.");
+  return (check && !isProtected) || (checkSafe && !summary.safe) ? EXIT.unprotected : EXIT.ok;
 }
 
 /** `capture [PATH] --dry-run` */

@@ -49,6 +49,10 @@ export function addCapture(program: Command, invocation: Invocation): void {
     .addOption(excludeFrom())
     .option("-a, --all", "list every entry, and fold no directory")
     .option("--check", "end with exit code 8 unless every entry is in the history")
+    .option(
+      "--check-safe",
+      "end with exit code 8 unless every file is in the history, no alarm is open, and no capture is late or failed",
+    )
     .action(
       connected(async (context, path: string | undefined, flags: StatusFlags) => {
         invocation.exitCode = await status(context, path, flags);

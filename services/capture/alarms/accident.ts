@@ -1,0 +1,112 @@
+/** Decides whether the losses of a tally are an accident, and which state came before it. */
+import type { Evidence } from "../../model/damage.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import type { Losses, Snapshot } from "../../model/snapshot.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
+import type { CaptureDependencies } from "../engine/dependencies.js";
+import { holdsFile } from "./arrivals.js";
+import { type AlarmLimits, Census } from "./census.js";
+import { isTold, mainKindsOf, totalOf } from "./rounds.js";
+import { isCreatedAfter, type Tally } from "./tally.js";
+
+/** A smaller tree may be emptied without an alarm. */
+export const EMPTIED_FILES_MIN = 10;
+/** So few lost files are not the beginning of an accident that comes much later. */
+export const STRAY_MAX = 2;
+/** An earlier state is the better one only if it has this share of the lost files. */
+const HELD_SHARE_MIN = 0.9;
+
+export interface Accident {
+  readonly good: Snapshot;
+  /** The state before the last capture with losses. It may be `good`. */
+  readonly latest: Snapshot;
+  readonly losses: Losses;
+  readonly details: AlarmDetails;
+}
+
+/** What the manifest cannot hold of an alarm. It is stored as JSON. */
+export interface AlarmDetails {
+  readonly evidence: readonly Evidence[];
+  /** The sizes of the lost files, added up. */
+  readonly lostBytes: number;
+  /** The name of `latest` if that is not the good state, and how many of the lost files it lacks. */
+  readonly later?: { readonly snapshot: string; readonly lost: number } | undefined;
+}
+
+export interface Judged {
+  readonly tally: Tally;
+  readonly isGone: boolean;
+  /** Whether the walk has seen the whole tree, and no file with any bytes. */
+  readonly isEmpty: boolean;
+}
+
+type Archive = CaptureDependencies["archive"];
+
+export async function accidentOf(
+  archive: Archive,
+  { tally, isGone, isEmpty }: Judged,
+  limits: AlarmLimits,
+  signal: AbortSignal | undefined,
+): Promise<Accident | undefined> {
+  const { rounds } = tally;
+  const lostMin = isGone ? 1 : Math.min(limits.alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity);
+  if (tally.untold < lostMin) return undefined;
+  const censuses = await censusesOf(archive, tally, limits, signal);
+  const isAccident = ({ lost, files, hasLostShare, directories }: Census): boolean =>
+    lost >= lostMin && (isGone || (isEmpty && lost === files) || hasLostShare || directories.length > 0);
+  const found = censuses.findLastIndex((each, at) => !isTold(rounds[at]!) && isAccident(each));
+  if (found < 0) return undefined;
+  const at = beginningOf(tally, censuses, found);
+  const { files, lost, deleted, evidence } = censuses[at]!;
+  const since = rounds.slice(at).filter((each, index) => index === 0 || !isTold(each));
+  const good = since[0]!.snapshot;
+  const last = since.at(-1)!;
+  const suffix = since.findLast((each) => each.suffix)?.suffix ?? "";
+  const later = { snapshot: last.snapshot.name, lost: lost - censuses[rounds.indexOf(last)]!.lost };
+  const details = {
+    evidence: evidence.map((each) => (each.kind === "NEW_SUFFIX" ? { ...each, suffix } : each)),
+    lostBytes: since.reduce((sum, each) => sum + each.lostBytes, 0),
+    later: later.lost > 0 ? later : undefined,
+  };
+  const latest = details.later ? last.snapshot : good;
+  return { good, latest, losses: { files, deleted, rewritten: lost - deleted }, details };
+}
+
+/** The first round that has losses of the same kind as the accident since round `found`. */
+function beginningOf(tally: Tally, censuses: readonly Census[], found: number): number {
+  const { counts, lost, hasLostShare } = censuses[found]!;
+  const kinds = mainKindsOf(hasLostShare ? counts : { ...counts, edited: 0 });
+  return censuses.findIndex((census, at) => {
+    if (at === found) return true;
+    const round = tally.rounds[at]!;
+    const shared = isTold(round) ? mainKindsOf(round.counts).filter((kind) => kinds.includes(kind)) : kinds;
+    if (!shared.some((kind) => census.first[kind] > 0 || tally.repeated.has(round))) return false;
+    const earlier = shared.reduce((sum, kind) => sum + census.counts[kind] - counts[kind], 0);
+    const isStray = !isTold(round) && !tally.isRecent(at) && tally.isRecent(found) && earlier <= STRAY_MAX;
+    return !isStray && census.lost - totalOf(census.first) >= HELD_SHARE_MIN * lost;
+  });
+}
+
+/** For each round, its losses and the untold ones after it. One pass over the head tables reads no record. */
+async function censusesOf(archive: Archive, tally: Tally, limits: AlarmLimits, signal: AbortSignal | undefined) {
+  const { rounds } = tally;
+  const { snapshot: newest } = rounds.at(-1)!;
+  const globs = globsOf(newest);
+  const censuses = rounds.map(() => new Census(newest.path, limits));
+  // The snapshot of a round has packed the heads of all its losses.
+  await archive.refresh();
+  for await (const head of archive.headsIn(newest.path)) {
+    await yieldIfDue();
+    signal?.throwIfAborted();
+    const loss = tally.lossAt(head.path, head);
+    if ((!loss && !holdsFile(head)) || !(await globs.selects(head.path))) continue;
+    for (const [at, census] of censuses.entries()) {
+      if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) continue;
+      if (loss && (loss.round === at || (loss.round > at && !isTold(rounds[loss.round]!))))
+        census.add(head.path, loss, loss.round === at);
+      else if (holdsFile(head) && !loss?.isPending) census.add(head.path, undefined, false);
+    }
+  }
+  for (const census of censuses) census.end();
+  return censuses;
+}

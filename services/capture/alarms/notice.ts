@@ -1,0 +1,60 @@
+/** The incident of an alarm. */
+import type { Manifest } from "../../history/manifest/manifest.js";
+import { newestState } from "../../history/snapshots/captured-states.js";
+import { capturedUntil } from "../../model/captured-state.js";
+import type { Evidence } from "../../model/damage.js";
+import { isWithin } from "../../model/path.js";
+import { cureOf, type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
+import type { AlarmDetails } from "./accident.js";
+
+/** The open alarms of a tree that stay. Each holds snapshots, and a build that rewrites a tree opens one each day. */
+export const STAYING = { first: 10, last: 10 };
+
+const filesText = (count: number): string => `${count} ${count === 1 ? "file" : "files"}`;
+
+function descriptionOf({ kind, files, path, example, suffix }: Evidence): string {
+  if (kind === "DIRECTORY_LOST") return `All or nearly all of ${path} is lost: ${filesText(files)}.`;
+  const what = {
+    TYPE_LOST: `lost ${files === 1 ? "its" : "their"} file type`,
+    INCOMPRESSIBLE: "stopped compressing",
+    NEW_SUFFIX: `got another content under ${suffix ? `the new suffix ${suffix}` : "a new suffix"}`,
+    EMPTIED: "became empty",
+  }[kind];
+  return files === 1 ? `${path} ${what}.` : `${files} files in ${path || "the volume"} ${what}, such as ${example}.`;
+}
+
+export function noticeOf(
+  { snapshots = [], captures }: Manifest,
+  { good, finding: { timeMs, ...finding } }: OpenAlarm,
+  details: AlarmDetails | undefined,
+  isSequel: boolean,
+) {
+  const { id, name, path } = good;
+  // The snapshot is made after the damage. Of other programs' work it has what the capture before it saw.
+  const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
+  const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
+  const { files, deleted, rewritten, isGone } = finding;
+  const command = cureOf(good);
+  const evidence = details?.evidence.map((each) => ({ ...each, description: descriptionOf(each) })) ?? [];
+  const earlier = openAlarmsIn(snapshots).filter((each) => each.good.id < id && isWithin(path, each.good.path));
+  const later = details?.later;
+  const tree = path || "the volume";
+  const sentences = [
+    isGone
+      ? `${path} is gone: another program has deleted or renamed it, with ${filesText(deleted)}.`
+      : `Other programs have deleted ${deleted} and rewritten ${rewritten} of the ${files} files in ${tree}.`,
+    ...evidence.map(({ description }) => description),
+    details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
+    isSequel && "The damage has gone on, so this alarm replaces the one before it.",
+    later && `The snapshot ${later.snapshot} has later work than the good state, but ${later.lost} of these losses.`,
+    earlier.length > 0 &&
+      "An earlier alarm is still open: unless its damage was undone or wanted, go back by that one.",
+    earlier.filter((each) => each.good.path === path).length >= STAYING.first &&
+      `While ${STAYING.first} earlier alarms are open, Safefile closes this one after ${STAYING.last} later ones.`,
+    // Released commands cut the message before this sentence.
+    "Its state before that is kept until this incident is closed.",
+    `To go back, stop the cause and run \`${command}\`.`,
+  ];
+  const alarm = { ...finding, snapshot: name, snapshotMs, command, evidence, laterSnapshot: later?.snapshot };
+  return { kind: "ALARM" as const, createTimeMs: timeMs, path, message: sentences.filter(Boolean).join(" "), alarm };
+}

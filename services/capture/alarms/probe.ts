@@ -1,0 +1,108 @@
+import { hash } from "node:crypto";
+import { constants, gunzipSync } from "node:zlib";
+import { BackupVersionError } from "../../errors/index.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import { type Damage, damageOf, hasMagic, SAMPLE_BYTES } from "../../model/damage.js";
+import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { type ReadRange, sampleLive } from "../../volume/scan/sample.js";
+import type { CaptureDependencies } from "../engine/dependencies.js";
+
+/** Up to this size all old bytes are compared, by their digest. That needs no read of the history. */
+const WHOLE_BYTES_MAX = 1024 * 1024;
+/** Of a larger file, so many ranges are compared. They include its first and last bytes. */
+const RANGES = 5;
+
+export const DELETED: Damage = { kind: "deleted", evidence: [] };
+export const EDITED: Damage = { kind: "edited", evidence: [] };
+
+export type ProbeDependencies = Pick<CaptureDependencies, "volume" | "heads"> & { readonly store: Store };
+
+/** Compares the head of a file with live files. It reads at most a MiB of each. */
+export class Probe {
+  private content: Promise<Content | undefined> | undefined;
+  /** The first bytes of the live files that `isAt` has read. */
+  private readonly samples = new Map<FilePath, Buffer>();
+
+  constructor(
+    private readonly dependencies: ProbeDependencies,
+    private readonly head: HeadEntry,
+  ) {}
+
+  /** Whether the file at `path` begins with the bytes of the head, plain or in gzip. Undefined if it is unreadable. */
+  isAt(path: FilePath): Promise<boolean | undefined> {
+    return sampleLive(this.dependencies.volume, path, async (read, sizeBytes) => {
+      const sample = await read(0, SAMPLE_BYTES);
+      this.samples.set(path, sample);
+      if (sizeBytes >= this.head.sizeBytes && (await this.isPrefix(sample, read))) return true;
+      return path.endsWith(".gz") && (await this.isCompressed(sample, read, sizeBytes));
+    });
+  }
+
+  /** For the file at the path of the head, after `isAt`. */
+  async damageInPlace(): Promise<Damage> {
+    const after = this.samples.get(this.head.path);
+    const before = after?.length ? await this.stored(0) : after;
+    return before && after ? damageOf(this.head.path, before, after) : EDITED;
+  }
+
+  /** For a deleted file and a new one with a similar name, after `isAt`. */
+  async damageBy(successor: FilePath): Promise<Damage> {
+    const after = this.samples.get(successor);
+    const before = after?.length && !hasMagic(after) && (await this.stored(0));
+    if (!after || !before) return DELETED;
+    const { kind, evidence } = damageOf(this.head.path, before, after);
+    const isSuffixed = kind === "ruined" || (kind === "replaced" && successor.startsWith(this.head.path));
+    return isSuffixed ? { kind: "ruined", evidence: [...evidence, "NEW_SUFFIX"] } : DELETED;
+  }
+
+  private async isPrefix(sample: Buffer, read: ReadRange): Promise<boolean> {
+    const { sizeBytes, sha256 } = this.head;
+    if (sizeBytes <= WHOLE_BYTES_MAX) {
+      const bytes = sizeBytes <= SAMPLE_BYTES ? sample.subarray(0, sizeBytes) : await read(0, sizeBytes);
+      return sameBytes(hash("sha256", bytes, "buffer"), sha256);
+    }
+    for (let range = 0; range < RANGES; range++) {
+      const position = Math.floor(((sizeBytes - SAMPLE_BYTES) * range) / (RANGES - 1));
+      if (!(await this.stored(position))?.equals(await read(position, SAMPLE_BYTES))) return false;
+    }
+    return true;
+  }
+
+  private async isCompressed(sample: Buffer, read: ReadRange, sizeBytes: number): Promise<boolean> {
+    let plain: Buffer;
+    try {
+      plain = gunzipSync(sample, { finishFlush: constants.Z_SYNC_FLUSH });
+    } catch {
+      return false;
+    }
+    const length = Math.min(plain.length, this.head.sizeBytes, SAMPLE_BYTES);
+    if (length === 0 || !(await this.stored(0))?.subarray(0, length).equals(plain.subarray(0, length))) return false;
+    // The format ends with the plain size, modulo 2^32.
+    const trailer = await read(sizeBytes - 4, 4);
+    return trailer.length === 4 && trailer.readUInt32LE() >= this.head.sizeBytes % 2 ** 32;
+  }
+
+  /** A sample of the head's content. Undefined if the history is damaged there, which has its own incident. */
+  private async stored(position: number): Promise<Buffer | undefined> {
+    const { heads, store } = this.dependencies;
+    const { path, operation, revision } = this.head;
+    try {
+      this.content ??= heads.headAt(path, operation, revision).then((head) => head?.change.content);
+      const content = await this.content;
+      if (!content || isReadWhole(content)) return undefined;
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of store.read(content, position, SAMPLE_BYTES)) chunks.push(chunk);
+      return Buffer.concat(chunks);
+    } catch (error) {
+      if (error instanceof ContentCorruptError || error instanceof BackupVersionError) return undefined;
+      return ignoreDamage(error);
+    }
+  }
+}
+
+/** The store checks a range of an object without block checksums by reading all of it. */
+const isReadWhole = ({ body, sizeBytes }: Content): boolean =>
+  "object" in body && !body.packed && !body.sums && sizeBytes > 16 * WHOLE_BYTES_MAX;

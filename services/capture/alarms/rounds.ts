@@ -1,0 +1,98 @@
+/** How long the losses that a capture has found count towards an alarm. */
+import { LOSS_KINDS, type LossKind } from "../../model/damage.js";
+import type { Snapshot } from "../../model/snapshot.js";
+
+const DAY_MS = 24 * 3_600_000;
+/** Losses add up over this time, and over two captures. So a short interval misses nothing that a long one sees. */
+export const WINDOW_MS = 10 * 60_000;
+/** Losses with evidence add up until none has come for this long, and for LASTING_MS_MAX at most. */
+const PAUSE_MS_MAX = 7 * DAY_MS;
+export const LASTING_MS_MAX = 30 * DAY_MS;
+/** How long losses wait for the next capture of a tree without a schedule. A nightly job is in time. */
+export const UNSCHEDULED_MS = 1.5 * DAY_MS;
+export const ROUNDS_MAX = 8;
+
+export type Counts = Record<LossKind, number>;
+
+/** The losses that one capture has found, or several in a row. */
+export interface Round {
+  /** The state before them: a precaution, or the good state of the alarm that has told them. */
+  readonly snapshot: Snapshot;
+  readonly counts: Counts;
+  /** The sizes of the lost files, added up. */
+  lostBytes: number;
+  /** The most frequent new suffix. */
+  suffix: string;
+  lastMs: number;
+  /** How many captures of the whole tree have ended since `lastMs`, up to 2. */
+  captures: number;
+}
+
+export interface Timing {
+  readonly nowMs: number;
+  /** That of the tree's schedule, or 0. */
+  readonly intervalMs: number;
+  readonly alarmFilesMin: number;
+}
+
+export const noCounts = (): Counts => ({ edited: 0, deleted: 0, replaced: 0, emptied: 0, ruined: 0 });
+export const totalOf = (counts: Counts): number => LOSS_KINDS.reduce((sum, kind) => sum + counts[kind], 0);
+export const isLasting = (kind: LossKind): boolean => kind === "emptied" || kind === "ruined";
+export const hasLasting = (counts: Counts): boolean => counts.emptied + counts.ruined > 0;
+export const isTold = ({ snapshot }: Round): boolean => snapshot.role?.is === "good state";
+
+/** So few losses in one capture are everyday work, unless an accident has just begun. */
+export const isFew = (count: number, { alarmFilesMin }: Timing): boolean => count < alarmFilesMin / 10;
+/** So many show an accident under way. */
+export const isMany = (count: number, { alarmFilesMin }: Timing): boolean => count >= alarmFilesMin / 2;
+
+/** The kinds that make up an accident. The rest is the work beside it. */
+export const mainKindsOf = (counts: Counts): LossKind[] =>
+  LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
+
+/** Until when the losses of `rounds[at]` count: those without evidence, and those with it. */
+export function endsOf(rounds: readonly Round[], at: number, timing: Timing): { plainMs: number; lastingMs: number } {
+  const { counts, snapshot } = rounds[at]!;
+  const plainMs = plainEndOf(rounds, at, timing);
+  if (!hasLasting(counts)) return { plainMs, lastingMs: plainMs };
+  const newestMs = Math.max(...rounds.flatMap((each) => (hasLasting(each.counts) ? each.lastMs : [])));
+  const pausedMs = newestMs + PAUSE_MS_MAX + 2 * timing.intervalMs;
+  return { plainMs, lastingMs: Math.max(plainMs, Math.min(pausedMs, snapshot.timeMs + LASTING_MS_MAX)) };
+}
+
+function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): number {
+  const round = rounds[at]!;
+  const { counts, captures, lastMs } = round;
+  // After a capture without it, the damage of an alarm has ended.
+  if (isTold(round) && captures > 1) return 0;
+  const next = rounds[at + 1];
+  // The first losses of an accident count as long as those that follow them.
+  const rises = (kind: LossKind): boolean =>
+    counts[kind] > 0 && next!.counts[kind] > 2 * counts[kind] && isMany(next!.counts[kind], timing);
+  if (next && next.lastMs - lastMs < 2 * Math.max(WINDOW_MS, timing.intervalMs) && LOSS_KINDS.some(rises))
+    return plainEndOf(rounds, at + 1, timing);
+  if (captures > 1) return lastMs + WINDOW_MS;
+  return lastMs + (isFew(totalOf(counts), timing) ? 2 * WINDOW_MS : UNSCHEDULED_MS + 2 * timing.intervalMs);
+}
+
+/** The round that loses least when it joins the one before it. Undefined if no two neighbours are untold. */
+export function closestOf(rounds: readonly Round[], timing: Timing): number | undefined {
+  const costOf = (at: number): number => {
+    const spanMs = rounds[at]!.lastMs - rounds[at - 1]!.snapshot.timeMs;
+    // Recent losses without evidence must not get a good state that is days old.
+    const isRecent = plainEndOf(rounds, at, timing) > timing.nowMs;
+    return isRecent && spanMs > WINDOW_MS / 2 ? spanMs + LASTING_MS_MAX : spanMs;
+  };
+  return [...rounds.keys()]
+    .slice(1, -1)
+    .filter((at) => !isTold(rounds[at]!) && !isTold(rounds[at - 1]!))
+    .sort((left, right) => costOf(left) - costOf(right))[0];
+}
+
+export function join(round: Round, later: Omit<Round, "snapshot">): void {
+  if (later.suffix && (!round.suffix || later.counts.ruined > round.counts.ruined)) round.suffix = later.suffix;
+  for (const kind of LOSS_KINDS) round.counts[kind] += later.counts[kind];
+  round.lostBytes += later.lostBytes;
+  round.lastMs = later.lastMs;
+  round.captures = later.captures;
+}

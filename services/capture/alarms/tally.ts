@@ -1,0 +1,262 @@
+import { hash } from "node:crypto";
+import { ulid } from "ulid";
+import { type Damage, EVIDENCE_KINDS, LOSS_KINDS, type LossKind } from "../../model/damage.js";
+import { forEachInSlices } from "../../model/event-loop.js";
+import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
+import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { differenceKeyOf, type LossFiles } from "../engine/loss-files.js";
+import type { Suspect } from "./fates.js";
+import {
+  closestOf,
+  endsOf,
+  isLasting,
+  isMany,
+  isTold,
+  join,
+  mainKindsOf,
+  noCounts,
+  ROUNDS_MAX,
+  type Round,
+  type Timing,
+} from "./rounds.js";
+
+/** The round of a loss that counts no more. It is remembered until it is stored, so that it does not count anew. */
+const NO_ROUND = 15;
+const SUFFIXES_MAX = 64;
+
+/** The loss of one file. It is stored in 48 bits. */
+export interface Loss {
+  readonly kind: LossKind;
+  /** One bit for each of EVIDENCE_KINDS. */
+  readonly evidence: number;
+  /** The index of the round that has found it, and of the first one whose snapshot has the file. */
+  readonly round: number;
+  readonly firstRound: number;
+  /** Whether the current walk has seen it, so that the history does not have it yet. */
+  readonly isPending: boolean;
+  /** 16 bits each of the lost content's digest, and of `differenceKeyOf`. */
+  readonly digest: number;
+  readonly state: number;
+}
+
+const encoded = ({ kind, evidence, round, firstRound, isPending, digest, state }: Loss): number =>
+  (state * 2 ** 16 + digest) * 2 ** 16 +
+  (LOSS_KINDS.indexOf(kind) | (evidence << 3) | (round << 7) | (firstRound << 11) | (Number(isPending) << 15));
+
+const decoded = (bits: number): Loss => ({
+  kind: LOSS_KINDS[bits & 7]!,
+  evidence: (bits >> 3) & 15,
+  round: (bits >> 7) & 15,
+  firstRound: (bits >> 11) & 15,
+  isPending: (bits & (1 << 15)) !== 0,
+  digest: bits >>> 16,
+  state: Math.floor(bits / 2 ** 32),
+});
+
+const digestOf = ({ sha256 }: HeadEntry): number => (sha256.length > 0 ? (sha256[0]! << 8) | sha256[1]! : -1);
+const stateOf = ({ head, walked }: Suspect): number => differenceKeyOf(head, walked?.stat) & 0xffff;
+
+export const tallyNameOf = (tree: string): string => `tree.${hash("sha256", tree)}`;
+export const isCreatedAfter = ({ revision, timeMs }: HeadEntry, snapshot: Snapshot): boolean =>
+  revision === 1 && timeMs > snapshot.timeMs;
+
+interface Header {
+  readonly version: string;
+  readonly rounds: readonly (Omit<Round, "snapshot"> & { readonly snapshot: number })[];
+}
+
+/**
+ * The files that a tree has lost lately, by the fingerprints of their paths. So a file counts once, however many
+ * captures meet it. Which losses an alarm has told follows from the roles of the snapshots, so one swap decides that.
+ */
+export class Tally {
+  /** Oldest first. */
+  rounds: Round[] = [];
+  /** Changes with each save. Empty if the tree has no file. */
+  version = "";
+  /** The losses that `add` has got, and that have no round yet. */
+  readonly fresh = { counts: noCounts(), lostBytes: 0 };
+  /** The rounds with a file that was damaged again before anybody restored it. */
+  readonly repeated = new Set<Round>();
+  /** The snapshots of the rounds that it was loaded with, also of those that have ended since. */
+  readonly snapshotIds = new Set<number>();
+  private readonly suffixes = new Map<string, number>();
+  private losses = new Fingerprints();
+  private ends: ReturnType<typeof endsOf>[] = [];
+
+  private constructor(
+    private readonly files: LossFiles,
+    private readonly tree: string,
+    readonly timing: Timing,
+  ) {}
+
+  static async load(files: LossFiles, tree: string, snapshots: () => Promise<readonly Snapshot[]>, timing: Timing) {
+    const tally = new Tally(files, tree, timing);
+    const found = await files.read<Header>(tallyNameOf(tree));
+    if (!found) return tally;
+    tally.version = found.header.version;
+    tally.losses = found.table;
+    // A snapshot is made before the file names it, so the manifest is read after the file.
+    const all = await snapshots();
+    const alarms = openAlarmsIn(all);
+    const alarmOf = (id: number) => alarms.find(({ good }) => good.id === id);
+    const targets: (Round | undefined)[] = [];
+    for (const stored of found.header.rounds) {
+      tally.snapshotIds.add(stored.snapshot);
+      const snapshot = all.find(({ id, role }) => id === stored.snapshot && (role?.is === "precaution" || alarmOf(id)));
+      const told = targets.findLast(
+        (each) => each && stored.lastMs <= (alarmOf(each.snapshot.id)?.finding.timeMs ?? 0),
+      );
+      if (!snapshot && told) join(told, stored);
+      targets.push(snapshot ? { ...stored, snapshot } : told);
+    }
+    await tally.regroup(targets, (loss) => ({ ...loss, isPending: false }));
+    await tally.expire();
+    return tally;
+  }
+
+  get size(): number {
+    return this.losses.size;
+  }
+
+  async save(): Promise<void> {
+    const name = tallyNameOf(this.tree);
+    if (this.rounds.length + this.size === 0) {
+      this.version = "";
+      return await this.files.remove(name);
+    }
+    const rounds = this.rounds.map((each) => ({ ...each, snapshot: each.snapshot.id }));
+    const header: Header = { version: ulid(), rounds };
+    await this.files.write(name, header, this.losses);
+    this.version = header.version;
+  }
+
+  /** Whether an earlier capture has found this very loss, and has not stored it. */
+  recognizes(suspect: Suspect): boolean {
+    const loss = this.find(suspect.path);
+    if (!loss || loss.state !== stateOf(suspect)) return false;
+    this.put(suspect.path, { ...loss, isPending: true });
+    return true;
+  }
+
+  add(suspect: Suspect, { kind, evidence }: Damage, successor: string | undefined): void {
+    const { path, head } = suspect;
+    const seen = { isPending: true, state: stateOf(suspect) };
+    const earlier = this.lossAt(path, head);
+    const round = earlier && this.rounds[earlier.round];
+    if (round && isTold(round)) this.repeated.add(round);
+    else if (earlier?.kind === kind) {
+      this.put(path, { ...earlier, ...seen });
+      return;
+    }
+    this.put(path, {
+      ...seen,
+      kind,
+      evidence: evidence.reduce((bits, each) => bits | (1 << EVIDENCE_KINDS.indexOf(each)), 0),
+      round: this.rounds.length,
+      firstRound: this.rounds.filter(({ snapshot }) => isCreatedAfter(head, snapshot)).length,
+      digest: earlier?.digest ?? digestOf(head),
+    });
+    this.fresh.counts[kind] += 1;
+    this.fresh.lostBytes += head.sizeBytes;
+    const suffix = evidence.includes("NEW_SUFFIX") && /\.[^./]+$/.exec(successor ?? "")?.[0];
+    if (suffix && (this.suffixes.has(suffix) || this.suffixes.size < SUFFIXES_MAX))
+      this.suffixes.set(suffix, (this.suffixes.get(suffix) ?? 0) + 1);
+  }
+
+  /** The loss at a path, unless it is too old to count, or the file is back. */
+  lossAt(path: string, head: HeadEntry | undefined): Loss | undefined {
+    const loss = this.find(path);
+    return loss && this.counts(loss) && (loss.isPending || !head || loss.digest !== digestOf(head)) ? loss : undefined;
+  }
+
+  /** How many losses count and are not told, at most. */
+  get untold(): number {
+    let count = 0;
+    for (const [round, each] of this.rounds.entries())
+      for (const kind of isTold(each) ? [] : LOSS_KINDS) if (this.counts({ round, kind })) count += each.counts[kind];
+    return count;
+  }
+
+  /** Whether the losses of a round count even without evidence. */
+  isRecent(round: number): boolean {
+    return this.counts({ round, kind: "edited" });
+  }
+
+  /** When the snapshot `id` is no longer needed. Undefined if no round has it. */
+  endMsOf(id: number): number | undefined {
+    return this.ends[this.rounds.findIndex(({ snapshot }) => snapshot.id === id)]?.lastingMs;
+  }
+
+  /** Makes the fresh losses a round. `snapshot` is the state before them. */
+  async addRound(snapshot: Snapshot): Promise<void> {
+    const { fresh, timing } = this;
+    const now = { lastMs: timing.nowMs, captures: 0 };
+    for (const told of this.rounds.filter(isTold))
+      if (mainKindsOf(told.counts).some((kind) => isMany(fresh.counts[kind], timing))) Object.assign(told, now);
+    const [suffix = "", count = 0] = [...this.suffixes].sort((left, right) => right[1] - left[1])[0] ?? [];
+    this.rounds.push({ snapshot, ...fresh, ...now, suffix: count >= fresh.counts.ruined / 4 ? suffix : "" });
+    const targets: (Round | undefined)[] = [...this.rounds];
+    if (targets.length > ROUNDS_MAX) {
+      const at = closestOf(this.rounds, timing) ?? this.rounds.findIndex(isTold);
+      const round = this.rounds[at]!;
+      targets[at] = isTold(round) ? undefined : targets[at - 1];
+      if (targets[at]) join(targets[at], round);
+    }
+    await this.regroup(targets);
+  }
+
+  /** Ends the count of all losses, because the alarm of a tree further up has told them. */
+  async dismiss(): Promise<void> {
+    await this.regroup([], (loss) => loss);
+  }
+
+  /** Notes the end of a capture of the whole tree. Returns whether that changes anything. */
+  async endCapture(hasStoredAll: boolean): Promise<boolean> {
+    const { size } = this;
+    const young = this.rounds.filter(({ captures }) => captures < 2);
+    for (const round of young) round.captures += 1;
+    await this.regroup(this.rounds);
+    await this.expire();
+    if (hasStoredAll) await this.regroup(this.rounds, (loss) => (this.counts(loss) ? loss : undefined));
+    return young.length > 0 || this.size !== size;
+  }
+
+  private counts({ round, kind }: Pick<Loss, "round" | "kind">): boolean {
+    return (this.ends[round]?.[isLasting(kind) ? "lastingMs" : "plainMs"] ?? 0) > this.timing.nowMs;
+  }
+
+  private find(path: string): Loss | undefined {
+    const bits = this.size > 0 ? this.losses.get(fingerprintOf(path)) : undefined;
+    return bits === undefined ? undefined : decoded(bits);
+  }
+
+  private put(path: string, loss: Loss): void {
+    this.losses.set(fingerprintOf(path), encoded(loss));
+  }
+
+  private expire(): Promise<void> {
+    return this.regroup(this.rounds.map((each, round) => (this.counts({ round, kind: "ruined" }) ? each : undefined)));
+  }
+
+  /** Moves the losses of each round to `targets` at its index. `change` may alter or drop each loss. */
+  private async regroup(targets: readonly (Round | undefined)[], change?: (loss: Loss) => Loss | undefined) {
+    const distinct = (some: typeof targets): Round[] => [...new Set(some)].filter((each) => each !== undefined);
+    const rounds = distinct(targets);
+    this.rounds = rounds;
+    this.ends = rounds.map((_, at) => endsOf(rounds, at, this.timing));
+    if (!change && rounds.length === targets.length) return;
+    const indexes = targets.map((each) => each && rounds.indexOf(each));
+    const firsts = targets.map((_, at) => distinct(targets.slice(0, at)).length);
+    const losses = new Fingerprints();
+    await forEachInSlices(this.losses, ([key, bits]) => {
+      const old = decoded(bits);
+      const firstRound = firsts[old.firstRound] ?? rounds.length;
+      const moved = { ...old, round: indexes[old.round] ?? NO_ROUND, firstRound };
+      const loss = change ? change(moved) : moved;
+      if (loss) losses.set(key, encoded(loss));
+    });
+    this.losses = losses;
+  }
+}

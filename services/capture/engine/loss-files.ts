@@ -1,0 +1,100 @@
+import { crc32c } from "@node-rs/crc32";
+import { ulid } from "ulid";
+import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
+import { FINGERPRINTS_MAX, Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { renameOnce } from "../../volume/repeats.js";
+import { orFromReserve } from "../../volume/spending.js";
+import { readWhole } from "../../volume/stale-names.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
+
+const DIRECTORY = "captures/losses";
+const OWN_NAME = /^(?:tree\.[0-9a-f]{64}|(?:alarm|draft)\.[0-9A-Z]{26})$/;
+/** The file with the differences that a rebuild has made between the live tree and the heads. */
+export const REBUILT = "rebuilt";
+const CRC_BYTES = 4;
+const PAIR_BYTES = 16;
+const BYTES_MAX = PAIR_BYTES * FINGERPRINTS_MAX + 1024 * 1024;
+
+/** Identifies one difference between a head and its live entry, so that it counts once until it is stored. */
+export function differenceKeyOf(
+  { path, operation }: HeadEntry,
+  live: { readonly type: string; readonly sizeBytes: number; readonly mtimeNs: bigint } | undefined,
+): number {
+  // Some file systems round the time that a rebuild sets.
+  const state = live?.type === "file" ? `${live.sizeBytes} ${live.mtimeNs / 1_000_000_000n}` : Boolean(live);
+  return fingerprintOf(`${operation} ${state} ${path}`);
+}
+
+/**
+ * What alarms keep outside of the manifest, which version 0.4.0 refuses if it has a new field. A file is a CRC-32C, a
+ * line of JSON, and pairs of doubles. A damaged one counts as missing: no open alarm and no revision depends on it.
+ */
+export class LossFiles {
+  constructor(private readonly volume: Volume) {}
+
+  async read<Header>(leaf: string): Promise<{ header: Header; table: Fingerprints } | undefined> {
+    const name = this.nameOf(leaf);
+    const bytes = (await this.volume.isThere(name)) && (await readWhole(this.volume, name, BYTES_MAX));
+    if (!bytes || bytes.length <= CRC_BYTES || bytes.readUInt32LE() !== crc32c(bytes.subarray(CRC_BYTES)))
+      return undefined;
+    const end = bytes.indexOf("\n", CRC_BYTES);
+    const [own, header] = JSON.parse(bytes.toString("utf8", CRC_BYTES, end));
+    if (own !== leaf) return undefined;
+    const table = new Fingerprints();
+    for (let at = end + 1; at < bytes.length; at += PAIR_BYTES) {
+      table.set(bytes.readDoubleLE(at), bytes.readDoubleLE(at + 8));
+      if (table.size % 1024 === 0) await yieldIfDue();
+    }
+    return { header, table };
+  }
+
+  /** Replaces a file durably, also on a full volume. */
+  async write(leaf: string, header: object, table = new Fingerprints()): Promise<void> {
+    const { volume } = this;
+    const line = Buffer.from(`${JSON.stringify([leaf, header])}\n`);
+    const bytes = Buffer.alloc(CRC_BYTES + line.length + PAIR_BYTES * table.size);
+    let at = CRC_BYTES + line.copy(bytes, CRC_BYTES);
+    await forEachInSlices(table, ([key, value]) => {
+      at = bytes.writeDoubleLE(value, bytes.writeDoubleLE(key, at));
+    });
+    bytes.writeUInt32LE(crc32c(bytes.subarray(CRC_BYTES)));
+    await orFromReserve(async () => {
+      await this.makeDirectory("captures", ".");
+      await this.makeDirectory(DIRECTORY, "captures");
+      const draft = this.nameOf(`draft.${ulid()}`);
+      try {
+        await using file = await volume.create(draft);
+        await file.write(bytes, 0);
+        await file.sync();
+        await renameOnce(volume, draft, this.nameOf(leaf));
+      } catch (error) {
+        await volume.unlink(draft).catch(() => undefined);
+        throw error;
+      }
+      await volume.syncDirectory(volume.control(DIRECTORY));
+    });
+  }
+
+  async remove(leaf: string): Promise<void> {
+    await succeeded(this.volume.unlink(this.nameOf(leaf)), ["ENOENT"]);
+  }
+
+  /** Removes the files from before `beforeMs`, except for REBUILT and those in `kept`. */
+  async sweep(beforeMs: number, kept: ReadonlySet<string>): Promise<void> {
+    for (const leaf of (await this.volume.list(this.volume.control(DIRECTORY))) ?? []) {
+      const stat = OWN_NAME.test(leaf) && !kept.has(leaf) && (await this.volume.stat(this.nameOf(leaf)));
+      if (stat && Number(stat.mtimeNs / 1_000_000n) < beforeMs) await this.remove(leaf);
+    }
+  }
+
+  private async makeDirectory(name: string, parent: string): Promise<void> {
+    const { volume } = this;
+    if (await succeeded(volume.makeDirectory(volume.control(name)), ["EEXIST"]))
+      await volume.syncDirectory(volume.control(parent));
+  }
+
+  private nameOf(leaf: string) {
+    return this.volume.control(`${DIRECTORY}/${leaf}`);
+  }
+}

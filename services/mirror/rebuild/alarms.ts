@@ -1,0 +1,36 @@
+/** What a rebuild tells its user about open alarms, and later captures about its own work. */
+import { differenceKeyOf, LossFiles, REBUILT } from "../../capture/engine/loss-files.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
+import type { Archive } from "../../history/store/archive.js";
+import { Fingerprints } from "../../model/fingerprints.js";
+import { isWithin } from "../../model/path.js";
+import { cureOf, openAlarmsIn } from "../../model/snapshot.js";
+import { ignoreDamagedPack } from "../../storage/journal/packed.js";
+import type { Plan, Selection } from "./plan.js";
+import { timeText } from "./report.js";
+
+/** Stores which files the plan leaves other than their heads, so that no capture takes them for damage. */
+export async function noteOwnDifferences(archive: Archive, { tree }: Selection, plan: Plan): Promise<void> {
+  if (tree === "" && plan.behindHeads === 0) return;
+  const table = new Fingerprints();
+  const collect = async (): Promise<void> => {
+    for await (const head of archive.headsIn("")) {
+      const wanted = plan.entries.get(head.path);
+      if (head.sha256.length > 0 && wanted?.revision !== head.revision) table.set(differenceKeyOf(head, wanted));
+    }
+  };
+  // Damage in the heads of other trees must not fail the rebuild of this one.
+  await collect().catch(ignoreDamagedPack);
+  await new LossFiles(archive.packs.volume).write(REBUILT, {}, table);
+}
+
+/** One line for each open alarm of the rebuilt state. */
+export const alarmLinesOf = ({ manifest, snapshot }: Selection & { readonly manifest: Manifest }): string[] =>
+  openAlarmsIn(manifest.snapshots ?? []).map(({ good, incident, finding }) => {
+    const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
+    const next = isBefore
+      ? `The snapshot that was written is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
+      : `The live files may hold the damage. Start a replica, then run \`${cureOf(good)}\`.`;
+    const what = `${JSON.stringify(good.path || ".")} has an open alarm of ${timeText(finding.timeMs)}`;
+    return `ALARM: ${what}, whose good state is the snapshot ${good.name}. ${next}`;
+  });

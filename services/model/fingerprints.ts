@@ -1,0 +1,73 @@
+/** A table has 2^21 slots at most, and takes 16 bytes for each. */
+export const FINGERPRINTS_MAX = 1_500_000;
+/** One large table would hold the event loop while it grows. */
+const SHARDS = 16;
+const LOAD_MAX = 0.75;
+
+/** A fast hash of 53 bits, never 0: cyrb53, which is in the public domain. Its values are stored. */
+export function fingerprintOf(text: string): number {
+  let low = 0xdeadbeef;
+  let high = 0x41c6ce57;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    low = Math.imul(low ^ code, 2654435761);
+    high = Math.imul(high ^ code, 1597334677);
+  }
+  low = Math.imul(low ^ (low >>> 16), 2246822507) ^ Math.imul(high ^ (high >>> 13), 3266489909);
+  high = Math.imul(high ^ (high >>> 16), 2246822507) ^ Math.imul(low ^ (low >>> 13), 3266489909);
+  return 2 ** 32 * (high & 0x1fffff) + (low >>> 0) || 1;
+}
+
+/** Maps fingerprints to numbers by open addressing, outside of the heap. A full table ignores new keys. */
+export class Fingerprints {
+  size = 0;
+  private readonly shards = Array.from({ length: SHARDS }, () => ({ size: 0, pairs: new Float64Array(8) }));
+
+  get isFull(): boolean {
+    return this.size >= FINGERPRINTS_MAX;
+  }
+
+  get(key: number): number | undefined {
+    const { pairs } = this.shards[key & (SHARDS - 1)]!;
+    const at = slotOf(pairs, key);
+    return pairs[at] === key ? pairs[at + 1] : undefined;
+  }
+
+  has(key: number): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  set(key: number, value = 0): void {
+    const shard = this.shards[key & (SHARDS - 1)]!;
+    const old = shard.pairs;
+    if (old[slotOf(old, key)] !== key) {
+      if (this.isFull) return;
+      this.size += 1;
+      shard.size += 1;
+    }
+    put(old, key, value);
+    if (shard.size <= (LOAD_MAX * old.length) / 2) return;
+    shard.pairs = new Float64Array(2 * old.length);
+    for (let at = 0; at < old.length; at += 2) if (old[at]) put(shard.pairs, old[at]!, old[at + 1]!);
+  }
+
+  *[Symbol.iterator](): Generator<[key: number, value: number]> {
+    for (const { pairs } of this.shards)
+      for (let at = 0; at < pairs.length; at += 2) if (pairs[at]) yield [pairs[at]!, pairs[at + 1]!];
+  }
+}
+
+/** The index of `key`, or of the empty slot where it belongs. */
+function slotOf(pairs: Float64Array, key: number): number {
+  const slots = pairs.length / 2;
+  // Each size has its own order. Otherwise a copy of a table into a growing one would pile up its keys.
+  let at = 2 * (Math.imul(key >>> 4, Math.imul(slots + 1, 2654435761)) >>> (Math.clz32(slots) + 1));
+  while (pairs[at] !== 0 && pairs[at] !== key) at = (at + 2) & (pairs.length - 1);
+  return at;
+}
+
+function put(pairs: Float64Array, key: number, value: number): void {
+  const at = slotOf(pairs, key);
+  pairs[at] = key;
+  pairs[at + 1] = value;
+}
