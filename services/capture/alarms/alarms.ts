@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { History } from "../../history/history.js";
-import { isBelow, isWithin } from "../../model/path.js";
+import { isWithin } from "../../model/path.js";
 import { type Finding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
@@ -145,14 +145,10 @@ export class Alarms {
       const problem = `names an alarm whose damage went on: check and close ${sequel.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    // The earlier precautions of trees further down would raise the same alarm again.
-    const goes = (each: Snapshot) =>
-      isKept(each) ||
-      (each.role?.is === "precaution" && isBelow(each.path, incident.path) && each.timeMs <= incident.createTimeMs);
     // The marks follow from the good state, so they are stored before it goes.
     await orFromReserve(() => this.storeSuspects(id));
     if (kept.length > 0)
-      await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !goes(each))));
+      await orFromReserve(() => this.history.snapshotting.revise((all) => all.filter((each) => !isKept(each))));
     await this.end(id);
     const wasOpen = incident.resolveTimeMs === undefined;
     return { incident: { resolveTimeMs: Date.now(), ...((await find()) ?? incident) }, wasOpen };

@@ -111,7 +111,9 @@ export class Judgement implements Disposable {
     if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
     const alarmed: Watched[] = [];
     for (const tree of trees) {
-      if (await isCoveredBy(alarmed, tree.path)) {
+      // An accident elsewhere in an outer tree must not end the count of this one.
+      const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
+      if (isHit && await isCoveredBy(alarmed, tree.path)) {
         await tree.tally.dismiss();
         await this.save(tree);
       } else if (await this.judge(tree, open)) alarmed.push(tree);

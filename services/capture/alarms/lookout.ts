@@ -1,4 +1,6 @@
 import { memory } from "../../memory/budget.js";
+import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
+import type { Difference } from "../engine/difference.js";
 import { isWithin } from "../../model/path.js";
 import { openAlarmsIn } from "../../model/snapshot.js";
 import { sharesSpace } from "../../volume/history-root.js";
@@ -45,8 +47,13 @@ export class Lookout {
     const estimate = ruling?.estimate ?? (onEstimate && (await captures.estimate(request)));
     if (estimate) await onEstimate?.(estimate);
     const screen = ruling && (await this.screenOf(request, ruling));
-    const summary = await captures.capture({ ...request, found: estimate?.found, screen: screen?.check });
-    if (ruling) for (const each of ruling.watched) await this.settle(each, request, ruling).catch(unlessFull);
+    const leftOut = new Fingerprints();
+    const onItem = (item: Difference): void => {
+      if (item.state === "left out") leftOut.set(fingerprintOf(item.path));
+      request.onItem?.(item);
+    };
+    const summary = await captures.capture({ ...request, found: estimate?.found, screen: screen?.check, onItem });
+    if (ruling) for (const each of ruling.watched) await this.settle(each, request, ruling, leftOut).catch(unlessFull);
     return summary;
   }
 
@@ -90,7 +97,7 @@ export class Lookout {
     return screen;
   }
 
-  private async settle(watched: Watched, { tree, exclude = [] }: CaptureRequest, { screen, versions }: Ruling) {
+  private async settle(watched: Watched, { tree, exclude = [] }: CaptureRequest, { versions }: Ruling, leftOut: Fingerprints) {
     const { history } = this.dependencies;
     const { path } = watched;
     const known = () => history.manifests.known.manifest.snapshots ?? [];
@@ -98,8 +105,9 @@ export class Lookout {
     const tally = await loadTally(this.dependencies, watched);
     // Another capture has added losses meanwhile, and settles them itself.
     if (tally.version !== versions.get(path)) return;
-    const hasStoredAll = !screen.hasWithheld && exclude.every((each) => watched.exclude.includes(each));
-    if (isWithin(path, tree) && (await tally.endCapture(hasStoredAll))) await tally.save();
+    const hasSeenAll = exclude.every((each) => watched.exclude.includes(each));
+    const isStored = (fingerprint: number): boolean => hasSeenAll && !leftOut.has(fingerprint);
+    if (isWithin(path, tree) && (await tally.endCapture(isStored))) await tally.save();
     // A swap syncs, also if it changes nothing.
     const needed = asNeededBy(known(), path, tally);
     if (known().some((each, at) => each !== needed[at]))

@@ -6,8 +6,6 @@ const WHY = "would take space that the cure of an open alarm needs: restore its 
 
 /** Keeps a capture from storing what was not judged, and what would take the space for a cure. */
 export class Screen {
-  /** Whether it has left a file out. */
-  hasWithheld = false;
   /** The paths that differed in the judged walk. The value is 1 for suspected damage. */
   private readonly judged = new Fingerprints();
   private tight: { readonly trees: readonly string[]; leftBytes: number } | undefined;
@@ -37,16 +35,11 @@ export class Screen {
     if (verdict === "open" && !this.has(path)) item.verdict = "same";
     const stat = item.looked?.is === "entry" ? item.looked.stat : item.walked?.stat;
     if (stat?.type !== "file" || !tight?.trees.some((tree) => isWithin(path, tree))) return;
-    if (item.verdict === "open" && this.judged.get(fingerprintOf(path)) === 1) this.withhold(item);
+    if (item.verdict === "open" && this.judged.get(fingerprintOf(path)) === 1) leaveOut(item, "withheld", WHY);
     // New attributes alone need no space for the content.
     const isSame = item.isMinor || (head?.mtimeNs === stat.mtimeNs && head.sizeBytes === stat.sizeBytes);
     if (verdict !== "differs" || isSame) return;
     if (stat.sizeBytes <= tight.leftBytes) tight.leftBytes -= stat.sizeBytes;
-    else this.withhold(item);
+    else leaveOut(item, "withheld", WHY);
   };
-
-  private withhold(item: Item): void {
-    leaveOut(item, "withheld", WHY);
-    this.hasWithheld = true;
-  }
 }

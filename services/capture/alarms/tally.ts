@@ -212,14 +212,14 @@ export class Tally {
     await this.regroup([], (loss) => loss);
   }
 
-  /** Notes the end of a capture of the whole tree. Returns whether that changes anything. */
-  async endCapture(hasStoredAll: boolean): Promise<boolean> {
+  /** Notes the end of a capture of the whole tree. Returns whether that changes the tally. */
+  async endCapture(isStored: (fingerprint: number) => boolean): Promise<boolean> {
     const { size } = this;
     const young = this.rounds.filter(({ captures }) => captures < 2);
     for (const round of young) round.captures += 1;
     await this.regroup(this.rounds);
     await this.expire();
-    if (hasStoredAll) await this.regroup(this.rounds, (loss) => (this.counts(loss) ? loss : undefined));
+    await this.regroup(this.rounds, (loss, key) => (this.counts(loss) || !isStored(key) ? loss : undefined));
     return young.length > 0 || this.size !== size;
   }
 
@@ -241,7 +241,7 @@ export class Tally {
   }
 
   /** Moves the losses of each round to `targets` at its index. `change` may alter or drop each loss. */
-  private async regroup(targets: readonly (Round | undefined)[], change?: (loss: Loss) => Loss | undefined) {
+  private async regroup(targets: readonly (Round | undefined)[], change?: (loss: Loss, key: number) => Loss | undefined) {
     const distinct = (some: typeof targets): Round[] => [...new Set(some)].filter((each) => each !== undefined);
     const rounds = distinct(targets);
     this.rounds = rounds;
@@ -254,7 +254,7 @@ export class Tally {
       const old = decoded(bits);
       const firstRound = firsts[old.firstRound] ?? rounds.length;
       const moved = { ...old, round: indexes[old.round] ?? NO_ROUND, firstRound };
-      const loss = change ? change(moved) : moved;
+      const loss = change ? change(moved, key) : moved;
       if (loss) losses.set(key, encoded(loss));
     });
     this.losses = losses;

@@ -47,6 +47,7 @@ test("an alarm opens on a full disk, and its damage leaves the space for the cur
   const { progress, problems } = await capture();
   assert.deepEqual([progress?.entriesFailed, progress?.entriesNew], [BigInt(FILES), 1n]);
   assert.match(problems[0]!.reason, /space that the cure of an open alarm needs/);
+  for (let round = 0; round < 2; round++) await capture();
 
   await client.closeIncident((await alarms())[0]!.incidentId);
   assert.equal((await capture()).progress?.state, CaptureState.SUCCEEDED);

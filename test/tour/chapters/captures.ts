@@ -145,6 +145,7 @@ export const captures: Chapter = {
       stdout,
       /^last capture(.*\n(?= ))* +(share\/a: )?(just now|\d+ \w+ ago).*\n(.*\n)+ALARM .*\n.*safefile restore share\/a /m,
     );
+    await run("status share/a --check-safe", { code: 8 });
     await run(alarm.command.replace(/^safefile /, ""));
     await run("rm -r share/b");
     await shows("share", tree);
