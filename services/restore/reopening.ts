@@ -31,8 +31,8 @@ export function withoutListingErrors(steps: readonly Step[]): readonly Step[] {
 }
 
 /**
- * Gives closed directories their modes back, as after `chmod -R 644`. No plan sees what is in them, so this comes before
- * the plan counts, one level at a time.
+ * Gives closed directories their modes back, as after `chmod -R 644`. No plan sees what is in them, so this comes
+ * before the plan counts, one level at a time.
  */
 export class Reopening {
   private readonly results = new Map<FilePath, Step>();

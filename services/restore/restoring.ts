@@ -103,7 +103,10 @@ export class Restoring {
     return undefined;
   }
 
-  /** A capture changes the etag of the file that it stores. That is no change since the plan, and the file is kept now. */
+  /**
+   * A capture changes the etag of the file that it stores. That is no change since the plan, and the file is kept
+   * now.
+   */
   private async afterConflict(step: Step, place: number, signal: AbortSignal): Promise<Step> {
     const { volume, revisions } = this.dependencies;
     const stat = await volume.peek(step.path).catch(() => undefined);

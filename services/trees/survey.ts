@@ -94,7 +94,10 @@ export class Survey {
     return { intent, base, directoryBefore, place: undefined, moved, origin, keepsOldName: this.keepsOldName(intent) };
   }
 
-  /** A new directory is refused below a project quota, since its files are not counted. A restore then makes it singly. */
+  /**
+   * A new directory is refused below a project quota, since its files are not counted. A restore then makes it
+   * singly.
+   */
   private comebackOf({ kind, source }: TreeIntent): Comeback | undefined {
     if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
     return { sizeBytes: source.sizeBytes, quotas: this.quotas };

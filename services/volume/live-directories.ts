@@ -94,7 +94,10 @@ export class LiveDirectories {
     return call().catch((refusal: unknown) => lifted(refusal).catch(naming(live[0]?.path)));
   }
 
-  /** As `change`, for a rename or a link. A staged entry gets the quota project of its live directory where it needs that. */
+  /**
+   * As `change`, for a rename or a link. A staged entry gets the quota project of its live directory where it needs
+   * that.
+   */
   async enter(call: () => Promise<void>, source: Name, target: Name, isMove: boolean): Promise<void> {
     const attempt = () => this.change(call, isMove ? [source, target] : [target], isMove);
     try {

@@ -65,7 +65,9 @@ async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
   }
 }
 
-/** A link cannot be opened, so a new one inherits the project. The exchange fails if a rival has taken `staged` (I3). */
+/**
+ * A link cannot be opened, so a new one inherits the project. The exchange fails if a rival has taken `staged` (I3).
+ */
 async function remakeLink(staged: string, stat: Stat, id: number): Promise<void> {
   const target = await readLink(staged);
   if (!target) return;

@@ -11,7 +11,9 @@ import { connect } from "../support/world.js";
 import { Tab, whyNoBrowser } from "./browser.js";
 import { consoleUrlOf } from "./site.js";
 
-test("a preview that does not fit leads to make-room, which asks first", { skip: whyNoBrowser || whyNoDisk("ext4") }, async (t) => {
+test("a preview that does not fit leads to make-room, which asks first", {
+  skip: whyNoBrowser || whyNoDisk("ext4"),
+}, async (t) => {
   const cleanup = Cleanup.of(t);
   const volume = SmallDisk.make(cleanup, "ext4").live;
   const file = `${volume}/share/notes`;

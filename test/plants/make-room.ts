@@ -29,15 +29,15 @@ export const MAKE_ROOM_PLANTS: readonly Plant[] = [
   {
     ...STORED,
     name: "make-room ignores the snapshots of callers",
-    text: 'role?.is === "restore point"',
-    planted: "!role",
+    text: "role !== undefined &&",
+    planted: "role === undefined ||",
     says: /has dropped a caller's snapshot/,
   },
   {
     ...STORED,
     name: "make-room ignores the good states of alarms",
-    text: 'role?.is === "restore point"',
-    planted: "role",
+    text: "role.finding",
+    planted: "false",
     says: /has dropped an alarm's good state/,
   },
 ];

@@ -34,7 +34,7 @@ export interface Cell {
 /** Each file costs tens of trips to the server. So many still make a restore work in groups. */
 export const NETWORK_FILES = 70;
 
-const TIGHT = { sizeMiB: 384, mkfs: ["-b", "4096"] };
+const TIGHT = { sizeMiB: 256, mkfs: ["-b", "4096"] };
 
 export const CELLS = {
   ext4: (cleanup) => localCell(cleanup, 1),

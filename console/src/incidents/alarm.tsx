@@ -1,8 +1,9 @@
+import { Code } from "@connectrpc/connect";
 import { Undo2 } from "lucide-preact";
 import { useState } from "preact/hooks";
 import type { Alarm, Incident } from "#gen/common_pb.js";
 import { useAction } from "../data/action.js";
-import { recovery } from "../data/api.js";
+import { hasCode, recovery } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { go, linkTo } from "../data/route.js";
 import { useSession } from "../data/session.js";
@@ -14,6 +15,7 @@ import { Time } from "../parts/text.js";
 import { Differences } from "../past/differences.js";
 import { toPoint } from "../past/point.js";
 import { preview } from "../restores/plan.js";
+import { MakeRoom } from "../restores/room.js";
 import { readOpenIncidents } from "./open-incidents.js";
 
 export const linkToAlarm = ({ incidentId }: Incident): string => linkTo("incidents", { id: incidentId });
@@ -47,7 +49,8 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { inci
   const { snapshot, snapshotTime, command, evidence, laterSnapshot } = alarm;
   const { mayAdminister } = useSession();
   const [isClosing, setIsClosing] = useState(false);
-  const back = useAction(() => preview({ path, point: { case: "asOfSnapshot", value: snapshot }, deleteExtra: true }));
+  const cure = { path, point: { case: "asOfSnapshot", value: snapshot }, deleteExtra: true } as const;
+  const back = useAction(() => preview(cure));
   const close = useAction(async () => {
     await recovery.closeIncident({ incidentId });
     go(linkTo("overview"));
@@ -70,6 +73,7 @@ function OpenAlarm({ incident: { incidentId, path, createTime }, alarm }: { inci
         Open since <Time at={createTime} />
       </PageHead>
       <Problem error={back.error} />
+      {hasCode(back.error, Code.ResourceExhausted) && <MakeRoom wanted={cure} />}
       <Notice tone="bad">{findingOf(path, alarm)}</Notice>
       {evidence.map(({ description }) => (
         <Notice key={description} tone="info">

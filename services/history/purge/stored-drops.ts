@@ -17,8 +17,8 @@ import { type Named, select } from "./selection.js";
 /** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
 const RECORD_BYTES = 256;
 
-/** The service makes these by itself, also of damage. */
-const givesWay = ({ role }: Snapshot): boolean => role?.is === "restore point" || role?.is === "precaution";
+/** The snapshots that the service makes by itself may hold damage, except the one that an alarm goes back to. */
+const givesWay = ({ role }: Snapshot): boolean => role !== undefined && !(role.is === "good state" && role.finding);
 
 type Wanted = Omit<RevisionId, "operation"> & Partial<RevisionId>;
 

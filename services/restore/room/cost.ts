@@ -3,7 +3,10 @@ import { isOutsideEtag } from "../../storage/protocol/heads.js";
 import type { Step } from "../step.js";
 
 const BLOCK_BYTES = 4096;
-/** What the plan, the log, the audit trail, a pack and a head table take for one change, and for each character of its path. */
+/**
+ * What the plan, the log, the audit trail, a pack and a head table take for one change, and for each character of its
+ * path.
+ */
 const RECORD = { bytes: 1024, characterBytes: 6 };
 /** A step without a change is only in the plan and the log. */
 const UNCHANGED_SHARE = 1 / 3;

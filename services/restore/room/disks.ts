@@ -26,7 +26,10 @@ export class Disk {
     ].filter(({ room }) => Number.isFinite(room.freeBytes));
   }
 
-  /** What a step needs until it has ended. Outside a transaction, a restored file is also an object until it is packed. */
+  /**
+   * What a step needs until it has ended. Outside a transaction, a restored file is also an object until it is
+   * packed.
+   */
   during({ step: { change, seen }, written, kept }: Cost): number {
     const isCopied = change?.stamp || change?.hardLink?.of || (this.isNetwork && seen === "");
     return this.sum(written, kept + (isCopied ? written : 0));

@@ -51,7 +51,9 @@ export class Reclaiming {
     for (const drop of this.pending.values()) this.note(drop);
   }
 
-  /** Frees what it can if a transaction of `steps` would not fit. If that is too little, the steps fail by themselves. */
+  /**
+   * Frees what it can if a transaction of `steps` would not fit. If that is too little, the steps fail by themselves.
+   */
   async before(steps: readonly Step[]): Promise<void> {
     const neededBytes = steps.reduce((sum, { roomBytes = 0 }) => sum + roomBytes, 0);
     if (neededBytes > 0) await this.free(neededBytes);

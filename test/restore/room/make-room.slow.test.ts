@@ -154,6 +154,7 @@ const stored = async ({ write, capture }: Scene) => {
   write("a", noise(2));
   await capture();
 };
+const finding = { files: 1, deleted: 1, rewritten: 0, isGone: false, captureId: "", timeMs: 0 };
 const pin = ({ core }: Scene) => core.history.pin("top/a" as FilePath, 2, true);
 
 /** Each makes revision 2 of `a`, whose space the restore would need. */
@@ -162,7 +163,7 @@ const NEVER: Record<string, (each: Scene) => Promise<unknown>> = {
   "a pin": (each) => stored(each).then(() => pin(each)),
   "a caller's snapshot": (each) => stored(each).then(() => each.snapshot("mine")),
   "an alarm's good state": (each) =>
-    stored(each).then(() => each.snapshot("alarm", { is: "good state", incident: "1" })),
+    stored(each).then(() => each.snapshot("alarm", { is: "good state", incident: "1", finding })),
   "what another job reads": (each) => stored(each).then(() => each.core.history.hold("export", "", 0)),
 };
 

@@ -21,7 +21,7 @@ import { whyNoCell } from "../../tour/cell.js";
 
 const FILES = 120;
 const JPEG = Buffer.from("ffd8ffe0", "hex");
-const PATIENCE = { msMax: 90_000, pauseMs: 20 };
+const PATIENCE = { msMax: 60_000, pauseMs: 100 };
 
 const encrypt = (file: string) => fs.writeFileSync(file, randomBytes(fs.statSync(file).size), { flag: "r+" });
 
@@ -52,8 +52,10 @@ export function testRescue(row: Row): void {
   );
 }
 
-async function volumeOn(cleanup: Cleanup, on: Row["on"]): Promise<string> {
-  const { live } = SmallDisk.make(cleanup, on === "xfs" ? on : "ext4", { sizeMiB: on === "xfs" ? 400 : 256 });
+async function volumeOn(cleanup: Cleanup, on: Row["on"], percent: number): Promise<string> {
+  // On a smaller disk, the journal and the reserve leave no room for a capture of 43 %. XFS has a log of 64 MiB.
+  const sizeMiB = (percent > 35 ? 480 : 200) + (on === "xfs" ? 100 : 0);
+  const { live } = SmallDisk.make(cleanup, on === "xfs" ? on : "ext4", { sizeMiB });
   if (on !== "glusterfs") return live;
   return (await mountOnTwoHosts(cleanup, (own, hosts) => GlusterFs.start(own, hosts, live))).volume.mounts[0]!;
 }
@@ -66,7 +68,7 @@ const digestsIn = (top: string) =>
 
 async function rescue(t: TestContext, { on, percent, attack, fills, kills }: Row): Promise<void> {
   const cleanup = Cleanup.of(t);
-  const volume = await volumeOn(cleanup, on);
+  const volume = await volumeOn(cleanup, on, percent);
   const share = `${volume}/share`;
   const { bavail, bsize } = fs.statfsSync(volume);
   const fileBytes = Math.floor((bavail * bsize * percent) / 100 / FILES);

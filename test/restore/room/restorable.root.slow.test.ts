@@ -1,4 +1,6 @@
-/** What counts as protected can be restored by a replica that is not root, or `status` says beforehand that it cannot. */
+/**
+ * What counts as protected can be restored by a replica that is not root, or `status` says beforehand that it cannot.
+ */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { test } from "node:test";

@@ -1132,8 +1132,8 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   bytesProcessed: bigint;
 
   /**
-   * The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a format
-   * before 3, and from a replica before version 0.5.
+   * The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
+   * format before 3, and from a replica before version 0.5.
    *
    * @generated from field: safefile.v1.RestoreRoom room = 60;
    */
