@@ -69,6 +69,7 @@ type restoreSettings struct {
 	overwrite    safefilev1.OverwritePolicy
 	keepTimes    bool
 	allowWriters bool
+	makeRoom     bool
 	include      []string
 	exclude      []string
 	deleteExtra  bool

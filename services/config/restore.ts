@@ -13,7 +13,7 @@ export const restoreSettings = {
     64,
     1,
     1_001,
-    "From so many changes on, a restore, import or undo makes them by large transactions. With 1,001 it never does.",
+    "From so many changes on, a restore, import or undo makes them by large transactions. With 1,001 it does so only when space is short.",
   ),
   capturesMax: number(
     8,
@@ -31,7 +31,7 @@ export const restoreSettings = {
     100,
     1,
     1_000_000_000,
-    "Fewer deleted or rewritten files open no alarm, unless the tree is gone.",
+    "Fewer deleted or rewritten files open no alarm, unless the tree is gone or emptied.",
   ),
   treeJobsMax: number(4, 1, 100, "Concurrent jobs in one replica that move, delete or copy a tree in batches."),
   treeBatchEntriesMax: number(

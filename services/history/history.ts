@@ -31,6 +31,7 @@ import type { Packs } from "./packs/packs.js";
 import { prune, type Retained, type RetentionRequest, retained } from "./prune.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
+import { StoredDrops } from "./purge/stored-drops.js";
 import { isCarried } from "./retention/carried-policies.js";
 import { Removals } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
@@ -252,6 +253,12 @@ export class History {
       const purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
+  }
+
+  /** Runs `work` for the restore with the hold `id`, which makes room. Needs format 3. */
+  dropping<T>(id: string, signal: AbortSignal, work: (drops: StoredDrops) => Promise<T>): Promise<T> {
+    const settle = () => this.settle(signal);
+    return this.maintain("purge", signal, (run) => work(new StoredDrops(this.dependencies, run, settle, id)));
   }
 
   /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError if it would only lose records. */

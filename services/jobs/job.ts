@@ -84,7 +84,8 @@ export interface Incomplete {
     | "paths_left"
     | "hard_links_not_kept"
     | "link_only"
-    | "nothing_selected";
+    | "nothing_selected"
+    | "no_room";
   /** It names no path, since a caller may follow a job without the right to read all of its paths. */
   readonly sentence: string;
 }

@@ -4,9 +4,11 @@ import { jobLease } from "../jobs/job-lease.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";
 import { recording } from "../monitoring/audit/changes.js";
 import type { Archives } from "../restore/archives.js";
+import type { Job } from "../restore/job.js";
 import type { RestoreRequest } from "../restore/request.js";
 import { RestoreStore } from "../restore/restore-store.js";
 import { Restores } from "../restore/restores.js";
+import type { Drop } from "../restore/step.js";
 import { assertPublished } from "../write/pipeline/published.js";
 import type { Engine } from "./engine.js";
 
@@ -25,9 +27,16 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
   const submit = trail
     ? recording(trail, engine.submit, ({ isImport = false }) => ({ method: methodOf(isImport), paths: [] }))
     : engine.submit;
+  const auditDrops = async ({ id, traceId, request: { identity } }: Job, drops: readonly Drop[]): Promise<void> => {
+    const paths = [...new Set(drops.map(({ path }) => path))];
+    const note = `dropped to make room, in job ${id}`;
+    trail?.record({ kind: "call", method: methodOf(false), identity, traceId, paths, note, outcome: "COMMITTED" });
+    // The trail reports a failure, and writes the entry as soon as it can.
+    await trail?.flush(true).catch(() => undefined);
+  };
   return new Restores({
     ...engine,
-    jobs: new RestoreStore(volume),
+    jobs: new RestoreStore(volume, auditDrops),
     limits: config,
     aborting,
     archives,

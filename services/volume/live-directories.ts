@@ -7,6 +7,7 @@ import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import type { Lifts, Needed } from "./lifts.js";
 import { O_PATH } from "./native.js";
+import { moveToProject } from "./project-move.js";
 import { readRights } from "./rights.js";
 import { codeOf, type LiveEntry, type Name, NotPlainError, type Stat, succeeded, unless } from "./volume.js";
 
@@ -91,6 +92,22 @@ export class LiveDirectories {
       await this.lifts.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
     };
     return call().catch((refusal: unknown) => lifted(refusal).catch(naming(live[0]?.path)));
+  }
+
+  /**
+   * As `change`, for a rename or a link. A staged entry gets the quota project of its live directory where it needs
+   * that.
+   */
+  async enter(call: () => Promise<void>, source: Name, target: Name, isMove: boolean): Promise<void> {
+    const attempt = () => this.change(call, isMove ? [source, target] : [target], isMove);
+    try {
+      await attempt();
+    } catch (error) {
+      const isStagedLocally = this.control === undefined && !("path" in source);
+      if (codeOf(error) !== "EXDEV" || !isStagedLocally || !(target instanceof HeldName)) throw error;
+      if (!(await moveToProject(source.at, target.directory))) throw error;
+      await attempt();
+    }
   }
 
   async locate(path: FilePath): Promise<HeldName> {

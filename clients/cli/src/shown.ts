@@ -1,4 +1,5 @@
 import {
+  AlarmEvidenceKind,
   type FileInfo,
   FileType,
   type Incident,
@@ -154,6 +155,7 @@ export function progressDocument(progress: RestoreProgress) {
     ...(progress.timesNotKept > 0n && { timesNotKept: Number(progress.timesNotKept) }),
     ...(progress.filesExtra > 0n && { filesExtra: Number(progress.filesExtra), extraPaths: progress.extraPaths }),
     ...(progress.pointNote && { pointNote: progress.pointNote }),
+    ...restoreRoomDocument(progress),
     ...caveatsDocument(progress),
     bytesTotal: Number(progress.bytesTotal),
     bytesDone: Number(progress.bytesDone),
@@ -161,6 +163,18 @@ export function progressDocument(progress: RestoreProgress) {
     counting: progress.counting,
   };
 }
+
+const restoreRoomDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
+  ...(room && {
+    room: {
+      neededBytes: Number(room.neededBytes),
+      freeBytes: Number(room.freeBytes),
+      keptBytes: Number(room.keptBytes),
+      fits: room.fits,
+    },
+  }),
+  ...(contentsDropped > 0n && { contentsDropped: Number(contentsDropped), bytesDropped: Number(bytesDropped) }),
+});
 
 /** What a restore or an undo could not keep. */
 export function caveatsDocument(progress: RestoreProgress) {
@@ -215,6 +229,15 @@ export function incidentDocument(incident: Incident) {
         snapshot: alarm.snapshot,
         snapshotTime: timeText(alarm.snapshotTime),
         command: alarm.command,
+        evidence: alarm.evidence.map(({ kind, files, path, example, suffix, description }) => ({
+          kind: nameOf(AlarmEvidenceKind, kind),
+          files: Number(files),
+          path,
+          example,
+          suffix,
+          description,
+        })),
+        laterSnapshot: alarm.laterSnapshot,
       },
     }),
   };

@@ -22,16 +22,17 @@ const LINES_MAX = 20;
 export interface StatusFlags extends ExcludeFlags {
   readonly all?: boolean;
   readonly check?: boolean;
+  readonly checkSafe?: boolean;
 }
 
 /** `status [PATH]`. Returns the exit code. */
 export async function status(context: CommandContext, typed: string | undefined, flags: StatusFlags): Promise<number> {
   const { output } = context;
-  const { all = false, check = false } = flags;
+  const { all = false, check = false, checkSafe = false } = flags;
   const path = volumePath(typed ?? "");
   const exclude = await treeExcludes(context, path, flags);
   // A script must get its exit code, even if nobody reads the list.
-  if (!check) output.onlyPrints();
+  if (!check && !checkSafe) output.onlyPrints();
   const entriesMax = all || output.json ? 0 : LINES_MAX;
   const { summary, listed } = await list(context, path, { exclude, fold: !all, entriesMax }).catch((error: unknown) =>
     withHint(context, path, error),
@@ -52,6 +53,8 @@ export async function status(context: CommandContext, typed: string | undefined,
       protected: isProtected,
       ...(isJudged && { safe: summary.safe }),
       ...safety.document,
+      ...(summary.directoriesUnrestorable > 0n && { directoriesUnrestorable: Number(summary.directoriesUnrestorable) }),
+      ...(summary.restoreWarnings.length > 0 && { restoreWarnings: summary.restoreWarnings }),
     },
     unlisted > 0n ? `and ${unlisted} more, which --all lists` : undefined,
     storedExclude.length > 0
@@ -63,8 +66,11 @@ export async function status(context: CommandContext, typed: string | undefined,
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
     differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
     ...safety.lines,
+    ...summary.restoreWarnings.map((warning) => `${"WARNING".padEnd(16)}${shownName(warning)}`),
   );
-  return check && !isProtected ? EXIT.unprotected : EXIT.ok;
+  if (checkSafe && !isJudged)
+    throw new CliError("This replica is too old for --check-safe. Upgrade it, or read `alarms` from --json.");
+  return (check && !isProtected) || (checkSafe && !summary.safe) ? EXIT.unprotected : EXIT.ok;
 }
 
 /** `capture [PATH] --dry-run` */
