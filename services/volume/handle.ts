@@ -3,7 +3,8 @@ import { hasEntries } from "../model/acl.js";
 import { specialBitsFor } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import type { FileCalls } from "./calls.js";
-import { setXattr } from "./native.js";
+import { pastLease } from "./kernel-lease.js";
+import { OPEN_PLAIN, setXattr } from "./native.js";
 import { copyFile, fdatasync, ftruncate, give, some, statfs, writev } from "./pool.js";
 import { setAcl } from "./rights.js";
 import {
@@ -133,7 +134,7 @@ export class PosixHandle implements Handle {
   }
 
   async copyFrom(source: Name): Promise<void> {
-    const from = await this.calls.open(source.at, constants.O_RDONLY | constants.O_NOFOLLOW);
+    const from = await pastLease(() => this.calls.open(source.at, constants.O_RDONLY | OPEN_PLAIN));
     try {
       // By descriptor: by its name, a staged file that was fenced meanwhile would be created a second time.
       const target = `/proc/self/fd/${this.fd}`;

@@ -1,5 +1,6 @@
 import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
+import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
 import { staleIfDropped } from "./stale-names.js";
 import { again } from "./steady.js";
@@ -11,7 +12,7 @@ export async function openPlainFd(calls: FileCalls, name: Name, access: number):
 }
 
 async function openOnce(calls: FileCalls, name: Name, access: number): Promise<number> {
-  const fd = await calls.open(name.at, access | OPEN_PLAIN).catch((error: unknown) => {
+  const fd = await pastLease(() => calls.open(name.at, access | OPEN_PLAIN)).catch((error: unknown) => {
     const code = codeOf(error);
     if (code === "ELOOP") throw new NotPlainError(name.at, "symlink");
     if (code === "EISDIR") throw new NotPlainError(name.at, "directory");

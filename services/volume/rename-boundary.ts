@@ -6,6 +6,7 @@
  * - CephFS renames only within the nearest directory above that has a quota.
  */
 import fs, { constants } from "node:fs";
+import { pastLease } from "./kernel-lease.js";
 import { callInPool, libc, OPEN_PLAIN, readXattr } from "./native.js";
 import { onDisk } from "./on-disk.js";
 import { pool } from "./pool.js";
@@ -45,7 +46,7 @@ export function projectSync(at: string): Project {
 
 /** As `projectSync`, off this thread. */
 export async function projectOf(at: string): Promise<Project> {
-  const fd = await pool.open(at, constants.O_RDONLY | OPEN_PLAIN).catch(() => undefined);
+  const fd = await pastLease(() => pool.open(at, constants.O_RDONLY | OPEN_PLAIN)).catch(() => undefined);
   if (fd === undefined) return NO_PROJECT;
   const found = Buffer.alloc(FSXATTR_BYTES);
   const project = await callInPool(ioctl, fd, FS_IOC_FSGETXATTR, found).then(

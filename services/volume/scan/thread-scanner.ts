@@ -1,4 +1,6 @@
 import { Threads } from "../../model/threads.js";
+import { until } from "../../model/waiting.js";
+import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../survey.js";
 import type { Stat } from "../volume.js";
@@ -42,7 +44,19 @@ export class ThreadScanner implements Scanner {
     return unpacked(await run({ to: "stats", root: this.root, directory, names }));
   }
 
-  look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]> {
-    return run({ to: "look", root: this.root, wanted, settledNs });
+  async look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]> {
+    const looked: Looked[] = [];
+    let pending = [...wanted.keys()];
+    // The wait for leases is here, so that the threads go on with other jobs, and all holders are asked at once.
+    await until(LEASE_BREAK, async () => {
+      const some = pending.map((at) => wanted[at]!);
+      const found = await run<Looked[]>({ to: "look", root: this.root, wanted: some, settledNs });
+      for (const [at, each] of found.entries()) looked[pending[at]!] = each;
+      pending = pending.filter((at) => isUnderLease(looked[at]!));
+      return pending.length === 0;
+    });
+    return looked;
   }
 }
+
+const isUnderLease = (looked: Looked): boolean => looked.is === "unreadable" && isLeased(looked.code);

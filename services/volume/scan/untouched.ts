@@ -1,12 +1,15 @@
 /** The kernel calls with which a scanner reads a local volume without a trace. */
 import fs, { constants } from "node:fs";
+import { pastLease } from "../kernel-lease.js";
 import { callInPool, lastError, libc, OPEN_PLAIN } from "../native.js";
 import { cString } from "../on-disk.js";
 import { pool } from "../pool.js";
 import { codeOf } from "../volume.js";
 
 const openat = libc.func("int openat(int at, const char *path, int flags)");
-const getdents = libc.func("int64_t getdents64(int fd, _Out_ uint8_t *entries, size_t size)");
+/** glibc has a function for this call only since version 2.30. All 64-bit ports since arm64 share their numbers. */
+const GETDENTS64 = ({ x64: 217, ppc64: 202, s390x: 220 } as Record<string, number>)[process.arch] ?? 61;
+const getdents = libc.func("long syscall(long number, int fd, _Out_ uint8_t *entries, size_t size)");
 const lseek = libc.func("int64_t lseek(int fd, int64_t offset, int whence)");
 
 const O_CLOEXEC = 0o2000000;
@@ -23,9 +26,9 @@ export function openUntouchedSync(directory: number, name: string, flags = 0): n
 
 /** As `openUntouchedSync`, in the pool. */
 export const openUntouched = (path: string): Promise<number> =>
-  pool.open(path, READ | constants.O_NOATIME).catch((error: unknown) => {
+  pastLease(() => pool.open(path, READ | constants.O_NOATIME)).catch((error: unknown) => {
     if (codeOf(error) !== "EPERM") throw error;
-    return pool.open(path, READ);
+    return pastLease(() => pool.open(path, READ));
   });
 
 /**
@@ -46,7 +49,7 @@ export function namesSync(directory: number): string[] {
   try {
     const names: string[] = [];
     for (;;) {
-      const sizeBytes = Number(getdents(fd, entries, entries.length));
+      const sizeBytes = Number(getdents(GETDENTS64, fd, entries, entries.length));
       if (sizeBytes < 0) throw lastError("getdents64");
       if (sizeBytes === 0) return names;
       // A struct linux_dirent64 has its length at byte 16, and its name from byte 19 on.

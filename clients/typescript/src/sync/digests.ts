@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { closeSync, constants, fstatSync, open, openSync, readSync } from "node:fs";
 import { setImmediate as pause } from "node:timers/promises";
+import { promisify } from "node:util";
 import { onDisk, shownName } from "../paths/shown-name.js";
 import type { LeftOut } from "./left-out.js";
 import { LocalChangeError } from "./local-change.js";
@@ -14,11 +15,22 @@ const TURN_BYTES = 4 * 1024 * 1024;
 const OPEN_BYTES = 16 * 1024;
 /** Another program may have put a link or a pipe in the place of the file since the walk. */
 const FLAGS = constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0) | (constants.O_NONBLOCK ?? 0);
+/** For a file on which a file server holds a kernel lease. The open returns when the server has given that up. */
+const WAITING = FLAGS & ~(constants.O_NONBLOCK ?? 0);
 /** A file that was written so recently may be written again before it is sent. */
 const YOUNG_MS = 600_000;
 /** The youngest files stay in memory from their first read: so many, of so many bytes each and together. */
 const HELD = { filesMax: 1_000, fileBytesMax: 4 * 1024 * 1024, bytesMax: 16 * 1024 * 1024 };
 const READS_MAX = 5;
+
+function openUnlessLeased(local: string): number | undefined {
+  try {
+    return openSync(onDisk(local), FLAGS);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EAGAIN") return undefined;
+    throw error;
+  }
+}
 
 /** A local file with the SHA-256 and the size of what was read. */
 export interface DigestedFile extends LocalFile {
@@ -39,7 +51,7 @@ export const contentOf = (file: DigestedFile): LocalContent =>
 function* readAgain({ local, sizeBytes }: LocalFile): Generator<Buffer> {
   let descriptor: number | undefined;
   try {
-    descriptor = openSync(onDisk(local), FLAGS);
+    descriptor = openUnlessLeased(local) ?? openSync(onDisk(local), WAITING);
     yield* piecesOf(descriptor, local, sizeBytes);
   } catch (error) {
     throw isReplaced(error) || (localReason(error) && hasVanished(onDisk(local))) ? new LocalChangeError(local) : error;
@@ -91,7 +103,7 @@ export async function digestAll(
   /** Throws LocalChangeError unless the file has had the bytes that were read. */
   const read = async (found: LocalFile): Promise<DigestedFile> => {
     const { local, relative } = found;
-    const descriptor = openSync(onDisk(local), FLAGS);
+    const descriptor = openUnlessLeased(local) ?? (await promisify(open)(onDisk(local), WAITING));
     try {
       const before = fstatSync(descriptor, { bigint: true });
       if (!before.isFile()) throw new LocalChangeError(local);
