@@ -120,8 +120,10 @@ export class Mutations {
   }
 
   /** The result of a finished change. With a `path` it has the file and revision there. */
-  async resultOf(path: FilePath | undefined, finished: Finished, { traceId }: CallContext): Promise<MutationResult> {
-    const result = toResult(this.volumeName, traceId, finished, path);
+  async resultOf(path: FilePath | undefined, finished: Finished, context: CallContext): Promise<MutationResult> {
+    const result = toResult(this.volumeName, context.traceId, finished, path);
+    // It tells of the modes from before the change.
+    if (result.modesWidened > 0n && !context.rights.mayReadAllSent()) result.modesWidened = 0n;
     if (!result.validatedOnly || path === undefined) return result;
     const found = await this.files.peek(path);
     return { ...result, ...(found ? { file: toFileInfo(this.volumeName, found) } : {}) };

@@ -1,6 +1,7 @@
 import { hasEntries } from "../model/acl.js";
 import { DIRECTORY_MODE } from "../model/operation-request.js";
 import { type FilePath, isBelow, parentOf } from "../model/path.js";
+import { isLabel } from "../model/xattrs.js";
 import type { PastParts } from "../past/dependencies.js";
 import type { PathDifference } from "./engine/difference.js";
 
@@ -47,6 +48,7 @@ export class MadeParents {
     const above = await volume.rights(parentOf(path) as FilePath | "");
     if (!own || !above || own.sticky || own.xattrs || own.setgid !== above.setgid) return false;
     if (own.owner.gid !== (above.setgid ? above.owner.gid : process.getegid?.())) return false;
+    if (!Object.keys(own.systemXattrs ?? {}).every(isLabel)) return false;
     if (Buffer.compare(own.defaultAcl, above.defaultAcl) !== 0) return false;
     if (!hasEntries(above.defaultAcl)) return mode === DIRECTORY_MODE && !hasEntries(own.acl);
     return Buffer.compare(own.acl, above.defaultAcl) === 0;

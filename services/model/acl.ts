@@ -3,7 +3,7 @@
  * `system.posix_acl_default`: a version, then entries of tag, permissions and id, all little endian
  * (linux/posix_acl_xattr.h). With them a new file gets the rights that it would get if a person had made it there.
  */
-import { type Content, sameXattrs } from "./content.js";
+import type { Xattrs } from "./xattrs.js";
 
 const HEADER_BYTES = 4;
 const ENTRY_BYTES = 8;
@@ -85,17 +85,10 @@ export interface DirectoryRights {
   /** Whether only its owner may remove an entry. */
   readonly sticky?: boolean | undefined;
   /** Extended attributes, as those of a file; undefined for none. */
-  readonly xattrs?: Content["xattrs"] | undefined;
+  readonly xattrs?: Xattrs | undefined;
+  /** As those of a file; undefined where they were not recorded. */
+  readonly systemXattrs: Xattrs | undefined;
 }
-
-export const sameDirectoryRights = (left: DirectoryRights, right: DirectoryRights): boolean =>
-  left.owner.uid === right.owner.uid &&
-  left.owner.gid === right.owner.gid &&
-  left.setgid === right.setgid &&
-  !left.sticky === !right.sticky &&
-  sameXattrs(left.xattrs ?? {}, right.xattrs ?? {}) &&
-  Buffer.compare(left.acl, right.acl) === 0 &&
-  Buffer.compare(left.defaultAcl, right.defaultAcl) === 0;
 
 /**
  * The permissions of a new entry in a directory, the same as if a program had created it there directly. A `mode` given

@@ -1,3 +1,4 @@
+import type { FileMetadata } from "./file-metadata.js";
 import type { Loan, RevisionId } from "./loan.js";
 import type { FilePath } from "./path.js";
 
@@ -17,18 +18,9 @@ export interface ObjectBody {
 }
 
 /** What a file or a symbolic link holds at one revision: its bytes, or where they are stored, and its attributes. */
-export interface Content {
+export interface Content extends FileMetadata {
   readonly sha256: Uint8Array;
   readonly sizeBytes: number;
-  /** Permission bits, 0 to 0o777. */
-  readonly mode: number;
-  /** The setuid, setgid and sticky bits of a file, if it has one. */
-  readonly specialBits?: number | undefined;
-  readonly owner: { readonly uid: number; readonly gid: number };
-  /** Extended attributes by name, without the prefix "user.", which all of them have. */
-  readonly xattrs: Readonly<Record<string, Uint8Array>>;
-  /** The access ACL in the kernel's form (`acl.ts`); undefined in records of versions that did not store it. */
-  readonly acl?: Uint8Array | undefined;
   /** The target, if this is a symbolic link (`link.ts`). Records without bytes have it, too. */
   readonly link?: Uint8Array | undefined;
   /** The file changed while these bytes were read, so it may never have held them. */
@@ -62,18 +54,6 @@ export function apart(content: Content): Content {
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && Buffer.compare(left, right) === 0;
 
-/** Whether `found` agrees with the ACL of `content`; an ACL that was never recorded agrees with any. */
-export const sameAcl = ({ acl }: Pick<Content, "acl">, found: Uint8Array): boolean =>
-  acl === undefined || sameBytes(acl, found);
-
-export function sameXattrs(left: Content["xattrs"], right: Content["xattrs"]): boolean {
-  const names = Object.keys(left);
-  return (
-    names.length === Object.keys(right).length &&
-    names.every((name) => Object.hasOwn(right, name) && sameBytes(left[name] as Uint8Array, right[name] as Uint8Array))
-  );
-}
-
 /** Follows the path of an unsteady revision in a sentence. */
 export const UNSTEADY = "kept changing while it was read, so its content may mix several states";
 
@@ -83,24 +63,3 @@ export const unsteadyIn = (
   sha256: Uint8Array,
 ): { isUnsteady: true } | undefined =>
   source?.isUnsteady && source.sha256 && sameBytes(source.sha256, sha256) ? { isUnsteady: true } : undefined;
-
-type Marked = Pick<Content, "specialBits">;
-
-/** That field alone, to be spread. Nearly no file has it. */
-export const specialBitsIn = ({ specialBits }: Marked): { specialBits: number } | undefined =>
-  specialBits ? { specialBits } : undefined;
-
-export const sameSpecialBits = (left: Marked, right: Marked): boolean =>
-  (left.specialBits ?? 0) === (right.specialBits ?? 0);
-
-/**
- * The special bits of `wanted` that a file may get which belongs to `owner`. A replica that cannot give a file away must not
- * make a program that runs as its own user or group.
- */
-export function specialBitsFor(
-  wanted: Marked & { readonly owner?: Content["owner"] | undefined },
-  owner: Content["owner"],
-): number {
-  const foreign = (wanted.owner?.uid === owner.uid ? 0 : 0o4000) | (wanted.owner?.gid === owner.gid ? 0 : 0o2000);
-  return (wanted.specialBits ?? 0) & ~foreign;
-}

@@ -1,4 +1,5 @@
 import type { Content } from "./content.js";
+import type { FileMetadata } from "./file-metadata.js";
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
 import type { ChangeKind, OperationRecord } from "./record.js";
@@ -32,6 +33,10 @@ export interface FileInfo {
   readonly hardLinkId?: string | undefined;
   /** By name, without the prefix "user."; undefined when the request did not ask for them. */
   readonly xattrs?: Content["xattrs"] | undefined;
+  /** See `plainModeOf`. Given only with `xattrs`. */
+  readonly plainMode?: number | undefined;
+  /** Given with `xattrs`, for a file that is no revision. */
+  readonly metadata?: FileMetadata;
 }
 
 /** One revision of a path, as ListRevisions reports it. */

@@ -1,7 +1,8 @@
 /** Symbolic links as revisions. docs/change.md says what users see. */
+
 import { hash } from "node:crypto";
-import { NO_ACL } from "./acl.js";
 import { type Content, sameBytes } from "./content.js";
+import { metadataOf, NO_ATTRIBUTES } from "./file-metadata.js";
 
 /** Linux gives every link these bits, and never looks at them. */
 export const LINK_MODE = 0o777;
@@ -12,10 +13,7 @@ export const LINK_BYTES_MAX = 4095;
 export const linkContent = (target: Uint8Array, owner: Content["owner"]): Content => ({
   sha256: hash("sha256", target, "buffer"),
   sizeBytes: target.length,
-  mode: LINK_MODE,
-  owner,
-  xattrs: {},
-  acl: NO_ACL,
+  ...metadataOf({ mode: LINK_MODE, owner }, NO_ATTRIBUTES),
   link: target,
   body: { inline: target },
 });

@@ -1,5 +1,6 @@
 import type { DirectoryRights } from "./acl.js";
 import type { Content } from "./content.js";
+import type { FileMetadata } from "./file-metadata.js";
 import type { LeaseId, OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
 import type { ChangeKind } from "./record.js";
@@ -18,7 +19,7 @@ export type Copied = {
   /** The number of the revision that has `content`. */
   readonly revision?: number;
   /** Undefined for an entry of an archive, which replaces a file as a write does. With `link`, the copy is a link. */
-  readonly attributes: Pick<Content, "mode" | "specialBits" | "owner" | "xattrs" | "acl" | "link"> | undefined;
+  readonly attributes: (FileMetadata & Pick<Content, "link">) | undefined;
   read(): AsyncIterable<Uint8Array>;
 };
 
@@ -112,6 +113,8 @@ export interface Intent {
   readonly owner?: Content["owner"] | undefined;
   /** With MAKE_DIRECTORY: the directory must exist, and gets `mode` and `rights` in place. What is not given stays. */
   readonly keepsDirectory?: boolean;
+  /** A missing directory above a file that comes back. The request has not named it. */
+  readonly isParent?: boolean;
   /** The source is known to be a symbolic link. Without this, an operation on one path has to begin twice. */
   readonly isLink?: boolean;
   /**
@@ -209,5 +212,7 @@ export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
 const UNGUARDED: ReadonlySet<ChangeKind> = new Set(["DELETE", "REMOVE_DIRECTORY", "MOVE", "ROLLBACK", "RESTORE"]);
 
 /** Whether a read-only directory refuses the change. It guards against new contents, and lets entries go and come back. */
-export const isGuarded = ({ kind, movedFrom }: Intent, { isRestore }: Pick<Operation, "isRestore">): boolean =>
-  !isRestore && !movedFrom && !UNGUARDED.has(kind);
+export const isGuarded = (
+  { kind, movedFrom, isParent }: Intent,
+  { isRestore }: Pick<Operation, "isRestore">,
+): boolean => !isRestore && !movedFrom && !isParent && !UNGUARDED.has(kind);

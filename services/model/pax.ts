@@ -2,11 +2,17 @@
  * Extended headers of the pax format (POSIX.1-2001): records of the form "LENGTH KEY=VALUE\n". The tar libraries read
  * values as UTF-8 and times as milliseconds, which would change extended attributes and modification times.
  */
+
+import { textOfAcl } from "./acl.js";
+import { modeWithoutAcl } from "./acl-text.js";
+import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL } from "./xattrs.js";
+
 export type PaxRecords = Map<string, Buffer>;
 
 export const BLOCK_BYTES = 512;
 /** How GNU tar, bsdtar and star name these. */
 export const XATTR = "SCHILY.xattr.user.";
+export const ANY_XATTR = "SCHILY.xattr.";
 export const ACCESS_ACL = "SCHILY.acl.access";
 export const DEFAULT_ACL = "SCHILY.acl.default";
 /** Records with rights that an import does not keep: NFSv4 ACLs, ACLs in the kernel's form, and capabilities. */
@@ -55,4 +61,18 @@ export function decodeTime(text: string): bigint | undefined {
   const [, sign, seconds, fraction = ""] = /^(-?)(\d{1,18})(?:\.(\d*))?$/.exec(text) ?? [];
   if (seconds === undefined) return undefined;
   return (sign ? -1n : 1n) * (BigInt(seconds) * NS + BigInt(fraction.padEnd(9, "0").slice(0, 9)));
+}
+
+/** The whole names of an entry's extended attributes. */
+export const xattrNamesIn = (records: PaxRecords): string[] =>
+  [...records.keys()].flatMap((key) => (key.startsWith(ANY_XATTR) ? key.slice(ANY_XATTR.length) : []));
+
+/** The permission bits for an entry that is unpacked without its ACLs, so that nobody gains a right. */
+export function unpackedModeOf(mode: number, records: PaxRecords): number {
+  if (records.has("SCHILY.acl.ace")) return mode & 0o700;
+  const guards = (name: string): boolean =>
+    isForeignAcl(name) && !(name === NFS4_ACL && isTrivialNfs4Acl(records.get(ANY_XATTR + name)!));
+  if (xattrNamesIn(records).some(guards)) return mode & 0o700;
+  const binary = records.get(`${ANY_XATTR}system.posix_acl_access`);
+  return modeWithoutAcl(mode, records.get(ACCESS_ACL)?.toString() ?? (binary ? textOfAcl(binary) : ""));
 }

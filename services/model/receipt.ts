@@ -24,6 +24,10 @@ export interface Receipt {
   readonly named?: readonly PathChange[] | undefined;
   /** The paths that could not get their owner or group. No record has that, so a replayed receipt lacks it. */
   readonly unowned?: ReadonlySet<FilePath> | undefined;
+  /** Likewise the paths that lack another attribute of their source. */
+  readonly stripped?: ReadonlySet<FilePath> | undefined;
+  /** Likewise how many files a write has given a wider mode. */
+  readonly modesWidened?: number | undefined;
   /** What it could not do as asked. A replayed receipt lacks that, too. */
   readonly warnings?: Warnings | undefined;
   /** The error for the caller, if the operation is committed and a live path does not show it yet. */

@@ -2,6 +2,7 @@ import type { DirectoryRights } from "./acl.js";
 import { apart, bytesInRecord, type Content } from "./content.js";
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
+import { xattrBytes } from "./xattrs.js";
 
 /** The kind of change that made a revision. */
 export type ChangeKind =
@@ -124,7 +125,7 @@ const OBJECTS_BYTES = 768;
 export function memoryOf({ changes }: OperationRecord): number {
   let sizeBytes = OBJECTS_BYTES * (1 + changes.length);
   for (const { content, external } of changes) {
-    if (content) sizeBytes += bytesInRecord(content);
+    if (content) sizeBytes += bytesInRecord(content) + xattrBytes(content.systemXattrs);
     if (external?.deleted === false) sizeBytes += bytesInRecord(external.content);
   }
   return sizeBytes;

@@ -26,7 +26,11 @@ export function directoryThen(
   const before = found ? { mode: found.directoryMode, rights: found.directoryRights } : later?.directoryBefore;
   const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
   const known = revision ?? next;
-  if (!known || !(made || isNeeded || changedMs < timeMs - TICK_MS || (before && isThere))) return undefined;
+  // A restore sets old times. So a time from before the recorded deletion, or behind removed revisions, proves nothing.
+  const isDated = !revision || (changedMs >= revision.timeMs - TICK_MS && next?.revision === revision.revision + 1);
+  // What a snapshot or a complete capture has seen needs no guess, and no later change may add to it.
+  const isGuessed = !isSeen && ((isDated && changedMs < timeMs - TICK_MS) || (before && isThere));
+  if (!known || !(made || isNeeded || isGuessed)) return undefined;
   // A removal has seen what was set by hand since the directory was made. With `isSeen`, a capture has seen that itself.
   const seen = (isSeen && made) || (removed?.directoryMode ? removed : made);
   const mode = seen ? seen.directoryMode : before?.mode;

@@ -21,6 +21,8 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly hardLinkId?: string | undefined;
   /** The place in the archive of an import. */
   readonly at?: number;
+  /** The entry of an archive has attributes that an import leaves out. */
+  readonly isStripped?: true | undefined;
 };
 
 /** What a path held at a moment. Restores, undo and export all act on this answer. */

@@ -1,4 +1,5 @@
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
+import { shownAttributesOf, shownRightsOf } from "../model/file-metadata.js";
 import { storedHardLinkId } from "../model/hard-link.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
@@ -51,9 +52,10 @@ const PLAIN = {
 
 export function directoryState(path: FilePath | "", directory: SourceRevision | undefined): State {
   const { mode = 0o755, mtimeNs, rights, timeMs = 0 } = directory ?? {};
-  const owner = rightsOf(rights)?.owner;
+  const known = rightsOf(rights);
+  const owner = known?.owner;
   const file = { ...PLAIN, path, type: "directory" as const, mode, mtimeNs: mtimeNs ?? 0n, owner };
-  return { path, file, timeMs, isDated: mtimeNs !== undefined, directory };
+  return { path, file: { ...file, ...shownRightsOf(mode, known) }, timeMs, isDated: mtimeNs !== undefined, directory };
 }
 
 export const ROOT = directoryState("", undefined);
@@ -99,7 +101,7 @@ function fileOf({
     sha256,
     externallyChanged: false,
     link: content?.link,
-    xattrs: content?.xattrs,
+    ...shownAttributesOf(content),
     isUnsteady: content?.isUnsteady,
     hardLinkId: content && storedHardLinkId(content, mtimeNs),
   };

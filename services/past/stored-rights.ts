@@ -2,7 +2,8 @@ import type { DirectoryRights } from "../model/acl.js";
 
 /** The ACLs and the extended attributes are in base64. */
 export type StoredRights = Pick<DirectoryRights, "owner" | "setgid" | "sticky"> &
-  Record<"acl" | "defaultAcl", string> & { readonly xattrs?: Readonly<Record<string, string>> };
+  Record<"acl" | "defaultAcl", string> &
+  Partial<Record<"xattrs" | "systemXattrs", Readonly<Record<string, string>>>>;
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
 
@@ -13,18 +14,24 @@ const mapped = <From, To>(values: Readonly<Record<string, From>>, map: (value: F
 
 export function storedRights(rights: DirectoryRights | undefined): StoredRights | undefined {
   if (!rights) return undefined;
-  const { acl, defaultAcl, xattrs, ...plain } = rights;
+  const { acl, defaultAcl, xattrs, systemXattrs, ...plain } = rights;
   return {
     ...plain,
     acl: base64(acl),
     defaultAcl: base64(defaultAcl),
     ...(xattrs && { xattrs: mapped(xattrs, base64) }),
+    ...(systemXattrs && { systemXattrs: mapped(systemXattrs, base64) }),
   };
 }
 
 export function rightsOf(stored: StoredRights | undefined): DirectoryRights | undefined {
   if (!stored) return undefined;
-  const { acl, defaultAcl, xattrs, ...plain } = stored;
+  const { acl, defaultAcl, xattrs, systemXattrs, ...plain } = stored;
   const acls = { acl: fromBase64(acl), defaultAcl: fromBase64(defaultAcl) };
-  return { ...plain, ...acls, ...(xattrs && { xattrs: mapped(xattrs, fromBase64) }) };
+  return {
+    ...plain,
+    ...acls,
+    systemXattrs: systemXattrs && mapped(systemXattrs, fromBase64),
+    ...(xattrs && { xattrs: mapped(xattrs, fromBase64) }),
+  };
 }

@@ -1,8 +1,8 @@
 import { BackupError, PathNotFoundError } from "../errors/index.js";
-import { sameDirectoryRights } from "../model/acl.js";
 import { mapBatches } from "../model/batches.js";
-import { sameBytes, sameSpecialBits, sameXattrs } from "../model/content.js";
+import { sameBytes } from "../model/content.js";
 import { allOf, batchesOf } from "../model/each.js";
+import { sameDirectoryRights, sameMetadata } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
@@ -15,7 +15,7 @@ import { statsOf } from "./live-stats.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastListing } from "./past-listing.js";
 import { PastTree } from "./past-tree.js";
-import { type Side, sideOf } from "./side.js";
+import { sideOf } from "./side.js";
 import { DENIED, type Entry, isEntry, type State, stateOf } from "./state.js";
 import { rightsOf } from "./stored-rights.js";
 import { isObstacle, type Node, type Obstacle, TreeWalk } from "./tree-walk.js";
@@ -163,7 +163,7 @@ export class TreeDiff {
     const [older, newer] = [await sideOf(this.parts, base), await sideOf(this.parts, target)];
     if (older.sizeBytes !== newer.sizeBytes || !sameBytes(await older.sha256(), await newer.sha256()))
       return "MODIFIED";
-    return sameAttributes(older, newer) ? undefined : "ATTRIBUTES";
+    return sameMetadata(older, newer) ? undefined : "ATTRIBUTES";
   }
 }
 
@@ -178,11 +178,3 @@ function haveOtherRights({ directory: older }: Entry, { directory: newer }: Entr
   const [before, after] = [rightsOf(older.rights), rightsOf(newer.rights)];
   return older.mode !== newer.mode || Boolean(before && after && !sameDirectoryRights(before, after));
 }
-
-const sameAttributes = (older: Side, newer: Side): boolean =>
-  older.mode === newer.mode &&
-  sameSpecialBits(older, newer) &&
-  older.owner.uid === newer.owner.uid &&
-  older.owner.gid === newer.owner.gid &&
-  sameXattrs(older.xattrs, newer.xattrs) &&
-  (!older.acl || !newer.acl || sameBytes(older.acl, newer.acl));

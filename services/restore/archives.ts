@@ -14,6 +14,8 @@ export interface ArchiveEntry {
   readonly hardLinkId?: string | undefined;
   /** Its place in the archive. */
   readonly at: number;
+  /** It has attributes that an import leaves out. */
+  readonly isStripped?: true | undefined;
 }
 
 /** The received archives that imports read. */

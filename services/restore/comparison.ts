@@ -1,7 +1,15 @@
-import { NO_ACL } from "../model/acl.js";
-import { sameAcl, sameBytes, sameSpecialBits, sameXattrs, specialBitsFor } from "../model/content.js";
+import { sameBytes } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
+import {
+  allowedForOwner,
+  completedBy,
+  type FileMetadata,
+  lacksAttributes,
+  NO_ATTRIBUTES,
+  sameMetadata,
+  withoutPrivileges,
+} from "../model/file-metadata.js";
 import { hasContent, sameTarget } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
@@ -87,13 +95,24 @@ export class Comparison {
     return live && this.job.request.overwrite === "never" ? { ...step, action: "KEPT" } : left(step, why);
   }
 
-  private async decide({ source, isAsThen }: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {
+  private async decide(selected: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {
+    const { source, isAsThen } = selected;
     if (isAsThen) return idle;
     if (source?.type === "directory" && live?.type === "directory") return await this.withRights(source, live, idle);
-    if (source) return await this.toward(source, live, idle);
+    if (source) {
+      const step = await this.toward(source, live, idle);
+      const isJoined = step.action === "UNCHANGED" && this.isJoined(selected, live);
+      return isJoined ? await this.toward(source, undefined, idle) : step;
+    }
     if (!live || live.type === "other") return idle;
     const kind = live.type === "directory" ? "REMOVE_DIRECTORY" : "DELETE";
     return { ...idle, type: live.type, action: "DELETED", change: { kind } };
+  }
+
+  /** Whether the live file has got a name since the point that was another file then, or none. */
+  private isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): boolean {
+    if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
+    return source?.hardLinkId ? !this.hardLinks.claim(live.hardLinkId, source.hardLinkId) : knowsHardLinks === true;
   }
 
   /** A directory that is there gets back the rights that its own history has. A copy or an import leaves it alone. */
@@ -114,7 +133,8 @@ export class Comparison {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
     if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
-    return marked({ ...idle, action, change: this.changeTo(source, idle.path) }, source);
+    const stripped = source.isStripped && { isStripped: source.isStripped };
+    return marked({ ...idle, ...stripped, action, change: this.changeTo(source, idle.path) }, source);
   }
 
   private async byPolicy(
@@ -147,10 +167,12 @@ export class Comparison {
     if (source.path === live.path && source.revision === live.revision) return true;
     const { content: then } = await this.intents.revision(source.path, source.revision, source.operation);
     const { content: now } = await this.intents.revision(live.path as FilePath, live.revision, live.operation);
-    if (!then || !now || !sameXattrs(now.xattrs, then.xattrs) || !sameAcl(then, now.acl ?? NO_ACL)) return false;
-    // The bits come back only at the file's own path, and only for its own user and group.
-    const restored = { specialBits: source.path === live.path ? specialBitsFor(then, now.owner) : 0 };
-    if (!sameSpecialBits(now, then) && !sameSpecialBits(now, restored)) return false;
+    if (!then || !now) return false;
+    const found = completedBy(now, NO_ATTRIBUTES);
+    // Privileges come back only at the file's own path, and only for its own user and group.
+    const restored = source.path === live.path ? allowedForOwner(then, now.owner) : withoutPrivileges(then);
+    const has = (wanted: FileMetadata) => sameMetadata(found, wanted, "owner") && !lacksAttributes(found, wanted);
+    if (!has(then) && !has(restored)) return false;
     return !isUnowned(then.owner, now.owner) || (process.geteuid?.() !== 0 && "unowned");
   }
 
@@ -161,8 +183,7 @@ export class Comparison {
     const { content: now } = await this.intents.revision(path, live.revision, live.operation);
     if (!wanted || !now) return false;
     const { owner = now.owner, xattrs } = wanted;
-    const isOwned = owner.uid === now.owner.uid && owner.gid === now.owner.gid;
-    return isOwned && sameXattrs({ ...now.xattrs, ...xattrs?.set }, now.xattrs);
+    return sameMetadata(now, { ...now, owner, xattrs: { ...now.xattrs, ...xattrs?.set } });
   }
 
   /** A file of another program has no recorded digest, so it is read. */

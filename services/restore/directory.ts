@@ -1,5 +1,5 @@
-import { sameDirectoryRights } from "../model/acl.js";
 import type { FileInfo } from "../model/file-info.js";
+import { hasDirectoryRights } from "../model/file-metadata.js";
 import { rightsOf } from "../past/stored-rights.js";
 import type { Volume } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -15,7 +15,7 @@ export async function hasRights(
   if (wanted.mode !== live.mode) return false;
   const now = then && (await volume.rights(live.path));
   if (!then || !now) return true;
-  return sameDirectoryRights(now, process.geteuid?.() === 0 ? then : { ...then, owner: now.owner });
+  return hasDirectoryRights(now, process.geteuid?.() === 0 ? then : { ...then, owner: now.owner });
 }
 
 /**

@@ -22,6 +22,14 @@ interface Name {
 export class HardLinks {
   /** By `hardLinkId`. */
   private readonly files = new Map<string, Name[]>();
+  /** By the id of a live file with several names: the id of the one file of the point that it may stay. */
+  private readonly claims = new Map<string, string>();
+
+  /** False if the live file stands for another file of the point already. */
+  claim(liveId: string, id: string): boolean {
+    if (!this.claims.has(liveId)) this.claims.set(liveId, id);
+    return this.claims.get(liveId) === id;
+  }
 
   add(id: string, name: Name): void {
     const names = this.files.get(id);

@@ -46,6 +46,7 @@ export type RestoreProgress = typeof NO_COUNTS &
     contentsDropped?: number;
     bytesDropped?: number;
     ownersNotKept?: number;
+    attributesNotKept?: number;
     timesNotKept?: number;
     filesUnsteady?: number;
     hardLinksNotKept?: number;

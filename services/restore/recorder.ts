@@ -42,6 +42,8 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
       pace.bytes += step.sizeBytes;
     }
     if (result.isUnowned) progress.ownersNotKept = (progress.ownersNotKept ?? 0) + 1;
+    if (result.isStripped && result.action === "RESTORED")
+      progress.attributesNotKept = (progress.attributesNotKept ?? 0) + 1;
     if (result.action === "RESTORED" && result.type === "file" && !this.job.request.keepTimes)
       progress.timesNotKept = (progress.timesNotKept ?? 0) + 1;
     if (result.isUnsteady && result.action === "RESTORED") progress.filesUnsteady = (progress.filesUnsteady ?? 0) + 1;

@@ -10,11 +10,12 @@ import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
 import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
 import type { Submission } from "../write/pipeline/submit.js";
+import { withLosses } from "./attribute-losses.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { Intents } from "./intents.js";
 import { type Job, requestIdOf, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
-import { failed, isFileState, left, type Step, type StepChange, stateOf, unowned } from "./step.js";
+import { failed, isFileState, left, type Step, type StepChange, stateOf } from "./step.js";
 import { inTransaction } from "./transactions.js";
 import { DROPPED, UNDO_TO } from "./undo-history.js";
 
@@ -172,7 +173,7 @@ export class Restoring {
         labels: this.labelsOf(step),
       });
       const done = doneBy(step, receipt.record);
-      return receipt.unowned?.has(path) ? unowned(done) : done;
+      return await withLosses(dependencies.volume, done, receipt);
     };
     if (change.switchText) return await submit(intent, undefined);
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, step), this.standing);

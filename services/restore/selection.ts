@@ -20,6 +20,8 @@ export interface Selected {
   readonly found?: { readonly live: FileInfo | undefined };
   /** The source is the very entry that is at the target. */
   readonly isAsThen?: boolean;
+  /** A capture has recorded whether the source had further names. */
+  readonly knowsHardLinks?: boolean;
   /** Why the target stays as it is, although that may not be as it was at the point. */
   readonly left?: string;
   /** Why the file's state at the point cannot be read. The file then stays as it is and counts as failed. */
@@ -112,10 +114,13 @@ export class Selection {
     // An older record must not open a directory that was closed to the capture.
     if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
       return { ...plain, left: `It ${this.past.uncaptured}. It keeps its rights.` };
-    if (isInPlace) return { ...plain, source, note, isAsThen: isPlainDirectory || source.stamp !== undefined };
+    // Snapshots of version 0.3.0 have no hard links.
+    const knowsHardLinks = isCaptured === true && (!this.past.snapshot || this.past.snapshot.hasAllNames === true);
+    if (isInPlace)
+      return { ...plain, source, note, knowsHardLinks, isAsThen: isPlainDirectory || source.stamp !== undefined };
     const what = problemOfPath(target);
     const problem = what && new ArgumentInvalidError({ field: "target_path", problem: `leads to a path that ${what}` });
-    return { ...plain, source, note, problem };
+    return { ...plain, source, note, knowsHardLinks, problem };
   }
 
   private noteExtra(path: FilePath): void {

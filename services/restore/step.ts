@@ -18,6 +18,8 @@ export interface RestoreItem {
   readonly note?: string | undefined;
   /** It lacks the owner or the group that it had. */
   readonly isUnowned?: true;
+  /** It lacks another attribute that it had. */
+  readonly isStripped?: true;
   /** The revision that it gets is unsteady. */
   readonly isUnsteady?: true;
   /** It has come back as a copy, and not as a hard link. */

@@ -1,14 +1,15 @@
 import { SafeOperationError } from "../errors/index.js";
 import { mayPassAfterMs } from "../jobs/obstacles.js";
-import { forEachInSlices } from "../model/event-loop.js";
+import { inSlices } from "../model/event-loop.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
+import { withLosses } from "./attribute-losses.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { type Job, transactionIdOf } from "./job.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
-import { failed, isFileState, type Step, unowned } from "./step.js";
+import { failed, isFileState, type Step } from "./step.js";
 
 /** How often a transaction begins again without the path for which it was refused. */
 const REPEATS_MAX = 2;
@@ -85,10 +86,10 @@ export class Transacting {
       // From the receipt, since an earlier runner may have committed this transaction with other steps (I5).
       const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord, receipt.named);
       const results = new Map<Step, Step>();
-      await forEachInSlices(steps, (step) => {
+      for await (const step of inSlices(steps)) {
         const revision = revisions.get(step.path);
-        if (revision) results.set(step, { ...(receipt.unowned?.has(step.path) ? unowned(step) : step), revision });
-      });
+        if (revision) results.set(step, { ...(await withLosses(dependencies.volume, step, receipt)), revision });
+      }
       return results;
     }
     return new Map();

@@ -17,6 +17,7 @@ import type { OperationRecord } from "../model/record.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import type { Held } from "../past/held.js";
 import { ignoreUnknown } from "../past/past-tree.js";
+import { storedRights } from "../past/stored-rights.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { recordOf } from "./admission.js";
@@ -28,6 +29,7 @@ import { HardLinks } from "./hard-links.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { NOT_EMPTY, TreeLayout } from "./layout.js";
+import { lastRightsOf } from "./recorded-parents.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, marked, type RestorePlan, type Step, stateOf } from "./step.js";
 import { UndoCapture } from "./undo-capture.js";
@@ -154,7 +156,7 @@ export class Undo {
   /** Arranges the steps. When one end of a move turns out not to work, it does so again without the other end. */
   private async arrange(all: readonly Step[], moves: UndoMoves): Promise<Step[]> {
     const { dependencies, job } = this;
-    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose };
+    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf: this.parentOf };
     for (let [wanted, pass] = [all, 1]; ; pass++) {
       const fitted = await moves.applyTo(wanted);
       const changed = await setInSlices(fitted, ({ path, change }) => (change ? [path] : []));
@@ -292,6 +294,11 @@ export class Undo {
     const live = await this.dependencies.files.peek(path);
     return live && (await this.oldNames.drop(path)) ? undefined : live;
   }
+
+  private readonly parentOf = async (path: FilePath) => {
+    const last = await lastRightsOf(this.dependencies.revisions, path);
+    return last && { mode: last.mode, rights: storedRights(last.rights) };
+  };
 
   private readonly newest = async (path: FilePath): Promise<number> =>
     (await this.dependencies.revisions.head(path))?.change.revision ?? 0;

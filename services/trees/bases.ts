@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
-import { NO_ACL } from "../model/acl.js";
-import { type Content, sameAcl, sameBytes, sameXattrs } from "../model/content.js";
+import { type Content, sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
+import { metadataOf, NO_ATTRIBUTES, sameMetadata } from "../model/file-metadata.js";
 import { hasContent, typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
-import { type Head, ignoreDamage, outsideEtagOf, sameRights } from "../storage/protocol/heads.js";
+import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
 import { type Look, VolumeFiller } from "../volume/fill/filler.js";
 import { readAnyway } from "../volume/scan/steady-read.js";
 import { type Comeback, type Direction, type Stat, unless, type Verdicts } from "../volume/volume.js";
@@ -60,7 +60,7 @@ function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, s
   if (entry.ctimeNs !== 0n && stat.ctimeNs === entry.ctimeNs)
     return stat.inode === entry.inode && stat.mtimeNs === entry.mtimeNs;
   if (!sha256 || !content || !sameBytes(sha256, content.sha256)) return false;
-  return sameRights(content, stat) && sameXattrs(content.xattrs, {}) && sameAcl(content, NO_ACL);
+  return sameMetadata(content, metadataOf(stat, NO_ATTRIBUTES));
 }
 
 /** A path that a transaction is about to ask for. `direction` is that of its `dryRun`. */

@@ -159,6 +159,7 @@ export class Execution {
     const arrival: Arrival = [target, `${staged.content.sizeBytes} ${staged.mtimeNs} ${staged.inode}`];
     await this.planRemoval(base, { isLinked: true, arrival });
     this.steps.places.unowned.delete(target);
+    this.steps.places.stripped.delete(target);
     const { lender, read } = staged;
     return { content: holding.content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, lender, read };
   }

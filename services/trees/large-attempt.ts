@@ -5,7 +5,6 @@ import { Throttle } from "../history/packs/throttle.js";
 import { eachOf } from "../model/each.js";
 import type { LargeChange, LargeProgress } from "../model/large-change.js";
 import type { Lease, Operation } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { annotateStage } from "../monitoring/telemetry/stage-span.js";
@@ -41,7 +40,7 @@ const LOOK_MS = 1_000;
  */
 export class LargeAttempt {
   /** As in `Receipt`. */
-  unowned: ReadonlySet<FilePath> | undefined;
+  caveats: Pick<Places, "unowned" | "stripped" | "modesWidened"> | undefined;
   named: Receipt["named"];
   /** As in `Execution`. */
   copied: readonly Identified[] = [];
@@ -110,7 +109,7 @@ export class LargeAttempt {
       signal.throwIfAborted();
       if (performance.now() > this.lookedMs + LOOK_MS) await this.assertHeld();
     });
-    this.unowned = places.unowned;
+    this.caveats = places;
     this.copied = execution.copied;
     this.forOldNames = execution.forOldNames;
     const pages = await workplace.plan.end();

@@ -130,7 +130,8 @@ export class LargeTransactions {
       const receipt = await this.published(operation, record, change);
       if (!receipt.unpublished) await warnOfCopies(volume, attempt.copied, warnings);
       for (const { path } of attempt.forOldNames) warnings.add(copiedForOldName(path));
-      return { ...receipt, unowned: attempt.unowned, named: attempt.named, warnings };
+      const { unowned, stripped, modesWidened } = attempt.caveats ?? {};
+      return { ...receipt, unowned, stripped, modesWidened, named: attempt.named, warnings };
     };
     let earlier: OperationRecord | undefined;
     try {

@@ -1,8 +1,16 @@
 import { AlreadyExistsError } from "../errors/index.js";
 import type { PlanWriter, Seen } from "../history/claims/workplace.js";
-import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights, withMode } from "../model/acl.js";
+import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
+import {
+  hasDirectoryRights,
+  lacksAttributes,
+  modeUnder,
+  recordsAllOf,
+  sameDirectoryRights,
+} from "../model/file-metadata.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { NO_XATTRS } from "../model/xattrs.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
@@ -39,6 +47,9 @@ export class Places {
   readonly late: [path: FilePath, mode: number, rights: DirectoryRights][] = [];
   /** The paths that could not get their owner or group. */
   readonly unowned = new Set<FilePath>();
+  /** These two are as in `Receipt`. */
+  readonly stripped = new Set<FilePath>();
+  modesWidened = 0;
   private readonly known = new Map<string, Promise<Place>>();
   readonly oldNames: OldNames;
 
@@ -100,33 +111,48 @@ export class Places {
     const mode = intent?.mode ?? stat.mode;
     const wanted = intent?.rights ?? found;
     const rights = { ...wanted, owner: intent?.owner ?? wanted.owner, acl: withMode(wanted.acl, mode) };
-    if (mode !== stat.mode || !sameDirectoryRights(rights, found)) this.late.push([path, mode, rights]);
+    if (mode !== stat.mode || !hasDirectoryRights(found, rights)) this.late.push([path, mode, rights]);
     return { staged: undefined, mode, rights: shared(rights, parent) };
   }
 
   private async make(path: FilePath, intent: TreeIntent | undefined, parent: Place): Promise<Place> {
     const { volume } = this;
     const given = intent?.rights ?? (intent?.like && (await volume.rights(intent.like)));
-    const { mode, rights: made } = await this.permissions.ofDirectory({ path, mode: intent?.mode, rights: given });
-    let rights = { ...made, owner: intent?.owner ?? made.owner };
+    const made = await this.permissions.ofDirectory({
+      ...intent,
+      path,
+      mode: intent?.mode,
+      rights: given,
+      like: undefined,
+    });
+    let { mode } = made;
+    let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
     const staged = await this.nameFor(path, "");
     if (!this.workplace) return { staged, mode, rights };
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);
-    if (parent.rights.setgid || !sameDirectoryRights(rights, PLAIN)) {
+    if (parent.rights.setgid || !hasDirectoryRights(PLAIN, rights)) {
       // The kernel would hand a default ACL on to files that bring their own rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
-      const { owner, setgid } = await volume.setRights(name, mode | OWN_BITS, first);
-      if (isUnowned(rights.owner, owner)) this.unowned.add(path);
-      rights = { ...rights, owner, setgid };
+      const got = await volume.setRights(name, mode | OWN_BITS, first);
+      if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
+      if (lacksAttributes(got, first)) this.stripped.add(path);
+      mode = modeUnder(mode, rights.acl, got.acl);
+      rights = { ...got, acl: withMode(got.acl, mode), defaultAcl: rights.defaultAcl };
     }
     if ((mode & OWN_BITS) !== OWN_BITS || hasEntries(rights.defaultAcl)) this.late.push([path, mode, rights]);
     return { staged, mode, rights: shared(rights, parent) };
   }
 }
 
-const PLAIN: DirectoryRights = { owner: own(), setgid: false, acl: NO_ACL, defaultAcl: NO_ACL };
+const PLAIN: DirectoryRights = {
+  owner: own(),
+  setgid: false,
+  acl: NO_ACL,
+  defaultAcl: NO_ACL,
+  systemXattrs: NO_XATTRS,
+};
 
 /** Most directories have the rights of their parent, and one object then serves them all (I14). */
 const shared = (rights: DirectoryRights, parent: Place): DirectoryRights =>
-  sameDirectoryRights(rights, parent.rights) ? parent.rights : rights;
+  sameDirectoryRights(rights, parent.rights) && recordsAllOf(rights, parent.rights) ? parent.rights : rights;

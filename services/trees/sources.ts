@@ -2,6 +2,7 @@ import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
 import type { Content } from "../model/content.js";
 import { eachOf } from "../model/each.js";
+import { metadataOf } from "../model/file-metadata.js";
 import type { LargeChange, Sent } from "../model/large-change.js";
 import type { RevisionId } from "../model/loan.js";
 import type { Copied, Source } from "../model/operation-request.js";
@@ -130,12 +131,7 @@ export class Sources {
     if (base.stat?.type !== "file") return undefined;
     if (!isExternal(base)) return base.head?.change.content;
     await using live = await volume.locate(base.path);
-    return {
-      mode: base.stat.mode,
-      owner: base.stat.owner,
-      xattrs: await volume.xattrs(live),
-      acl: await volume.acl(live),
-    };
+    return metadataOf(base.stat, await volume.extended(live));
   }
 }
 

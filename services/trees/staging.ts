@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/workplace.js";
-import { hasEntries } from "../model/acl.js";
-import { type Content, sameBytes, specialBitsIn, unsteadyIn } from "../model/content.js";
+import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import { eachOf } from "../model/each.js";
+import { widensMode } from "../model/file-metadata.js";
 import { LINK_MODE, linkContent, sameTarget } from "../model/link.js";
 import type { RevisionId } from "../model/loan.js";
 import type { Operation } from "../model/operation-request.js";
@@ -14,9 +14,11 @@ import { linkMoved } from "../storage/protocol/moved-files.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
 import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Inspected, Stat } from "../volume/volume.js";
+import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { pour } from "../write/pipeline/filling.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
-import { isUnowned } from "../write/pipeline/rights.js";
+import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
+import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
 import { type Bases, type Holding, NO_BODY, SMALL_BYTES_MAX } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes } from "./flushes.js";
@@ -47,7 +49,7 @@ export interface Order {
 
 export type LenderOf = (unit: Unit, given: Given) => Promise<RevisionId | undefined>;
 
-type Wanted = Attributes & Pick<Content, "xattrs" | "acl">;
+type Wanted = FileRights & Pick<Attributes, "mtimeNs">;
 
 /** A file that is about to be staged. */
 interface Planned extends Order {
@@ -94,7 +96,7 @@ export class Staging {
     const units = orders.map(({ unit }) => unit);
     const sent = await this.sources.sentFor(units.filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax));
     const finish = async (file: Planned, made?: Made): Promise<void> => {
-      const entry = made ? this.entryOf(file, made) : await this.byCalls(file, held);
+      const entry = made ? await this.entryOf(file, made) : await this.byCalls(file, held);
       entries.set(file.unit, entry);
       if (this.hasRules(file.unit)) await this.checkRules(file.unit, entry.content, entry.read);
     };
@@ -151,7 +153,7 @@ export class Staging {
   }
 
   private async wantedFor(unit: Unit, { attributes }: Given): Promise<Wanted> {
-    const rights = await this.places.permissions.attributesOf(asIntent(unit.intent), attributes, unit.intent.mode);
+    const rights = await this.places.permissions.ofFile(asIntent(unit.intent), attributes, unit.intent.mode);
     return { ...rights, mtimeNs: this.mtimeOf(unit) };
   }
 
@@ -164,21 +166,13 @@ export class Staging {
       return (
         of && { is: "hard link", path, of, readBytes: isRead && sizeBytes <= SMALL_BYTES_MAX ? sizeBytes : undefined }
       );
-    const { mode, specialBits, mtimeNs, owner, acl, xattrs } = wanted;
-    const attributes = {
-      mode,
-      mtimeNs,
-      owner,
-      ...(specialBits && { specialBits }),
-      ...(acl && hasEntries(acl) && { acl: new Uint8Array(acl) }),
-      ...(Object.keys(xattrs).length > 0 && { xattrs }),
-    };
+    const attributes = stepAttributesOf(wanted);
     if (bytes && bytes.length <= this.wholeBytesMax) return { is: "file", path, offset: 0, bytes: [bytes], attributes };
     return of && sizeBytes <= this.weightOf(unit) ? { is: "copy", path, of, sizeBytes, attributes, isRead } : undefined;
   }
 
   /** Checks a file as it has read back. */
-  private entryOf(file: Planned, { stat, sha256, bytes }: Made, chunks = file.given.read): StagedEntry {
+  private async entryOf(file: Planned, { stat, sha256, bytes }: Made, chunks = file.given.read): Promise<StagedEntry> {
     const { unit, given, lender, wanted } = file;
     const { intent } = unit;
     const read = bytes ? () => [bytes] : chunks;
@@ -188,14 +182,18 @@ export class Staging {
       const { content } = file.holding as Holding;
       return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, lender, read };
     }
-    const { mode, acl, xattrs } = wanted;
     const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
     if (!sha256 || !sameBytes(sha256, expected)) throw this.mismatch(unit);
-    assert.equal(stat.mode, mode, "the staged file has another mode than asked for");
+    const { volume } = this.dependencies;
+    const { metadata, isStripped } = await stagedMetadataOf(volume, volume.control(file.name), stat, wanted);
+    assert.equal(stat.mode, metadata.mode, "the staged file has another mode than asked for");
     if (isUnowned(wanted.owner, stat.owner)) this.places.unowned.add(intent.path);
-    const { sizeBytes, inode, mtimeNs, owner } = stat;
+    if (isStripped) this.places.stripped.add(intent.path);
+    const replaced = intent.kind === "WRITE" && unit.base.stat?.type === "file" ? unit.base.stat : undefined;
+    if (widensMode(replaced?.mode, stat.mode)) this.places.modesWidened += 1;
+    const { sizeBytes, inode, mtimeNs } = stat;
     const content: Content = {
-      ...{ sha256: expected, sizeBytes, mode, ...specialBitsIn(stat), owner, acl, xattrs, body: NO_BODY },
+      ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },
       ...unsteadyIn(given.attributes, expected),
       ...(intent.hardLink && this.dependencies.archive.allows("exactTrees") && { hardLink: inode }),
     };
@@ -209,13 +207,13 @@ export class Staging {
     const name = volume.control(file.name);
     const { path, stat } = unit.moved?.base ?? {};
     if (!file.wanted && path && stat && (await linkMoved(volume, { path, inode: stat.inode }, name)))
-      return this.entryOf(file, { stat });
+      return await this.entryOf(file, { stat });
     const wanted = file.wanted ?? (await this.wantedFor(unit, given));
     await using own = new AsyncDisposableStack();
     const handle = own.use(await volume.create(name, wanted.mode | 0o600));
     const { bytes, sha256, inspected } = await this.fill(unit, handle, given, wanted);
     const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
-    const entry = this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
+    const entry = await this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
     // On a local volume one flush of the file system follows. It must find little to write, or other flushes would wait.
     if (!bytes || volume.kind === "network") await handle.sync();
     if (!bytes) held.use(own.move());

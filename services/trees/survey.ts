@@ -4,8 +4,9 @@ import {
   PathNotFoundError,
   PathNotPlainError,
 } from "../errors/index.js";
-import { type DirectoryRights, sameDirectoryRights } from "../model/acl.js";
+import type { DirectoryRights } from "../model/acl.js";
 import { eachOf } from "../model/each.js";
+import { hasDirectoryRights } from "../model/file-metadata.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
@@ -175,7 +176,7 @@ export class Survey {
     const unit = { intent, base, directoryBefore: undefined, place, moved, origin: undefined };
     if (type !== "directory") return unit;
     const before = await this.directoryAt(base);
-    if (before.mode === place.mode && sameDirectoryRights(before.rights, place.rights)) return undefined;
+    if (before.mode === place.mode && hasDirectoryRights(before.rights, place.rights)) return undefined;
     // Throws if the service may not change it. After the commit that would be too late.
     await this.volume.giveRights(path, before.mode, before.rights);
     return { ...unit, directoryBefore: before };

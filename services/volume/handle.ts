@@ -1,25 +1,13 @@
 import { constants } from "node:fs";
-import { hasEntries } from "../model/acl.js";
-import { specialBitsFor } from "../model/content.js";
 import { allOf } from "../model/each.js";
+import { allowedForOwner, hasExtendedAttributes } from "../model/file-metadata.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
-import { OPEN_PLAIN, setXattr } from "./native.js";
-import { copyFile, fdatasync, ftruncate, give, some, statfs, writev } from "./pool.js";
-import { setAcl } from "./rights.js";
-import {
-  type Attributes,
-  codeOf,
-  DurabilityError,
-  type Handle,
-  type Inspected,
-  type Name,
-  type Stat,
-  XattrRefusedError,
-} from "./volume.js";
+import { OPEN_PLAIN } from "./native.js";
+import { copyFile, fdatasync, ftruncate, give, some, writev } from "./pool.js";
+import { type Attributes, DurabilityError, type Handle, type Inspected, type Name, type Stat } from "./volume.js";
+import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-writes.js";
 
-/** A volume with fewer free blocks counts as full. */
-const BLOCKS_FREE_MIN = 16;
 const CLOSED = -1;
 
 /** Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10). */
@@ -88,49 +76,42 @@ export class PosixHandle implements Handle {
 
   async setAttributes(attributes: Attributes): Promise<void> {
     const { owner } = attributes;
-    await this.setXattrs(attributes);
+    const mode = await this.setEarly(attributes);
     // None depends on another, so they travel together. All have ended when this ends, also after an error: the caller
     // may close the descriptor then, and its number may become another file's.
     await allOf([
       // Only root may give files away. Otherwise the file stays the service's own, as with any editor.
       owner && give(this.fd, owner),
-      this.calls.fchmod(this.fd, attributes.mode & 0o777),
+      this.calls.fchmod(this.fd, mode),
       this.calls.futimens(this.fd, attributes.mtimeNs),
     ]);
-    if (attributes.specialBits) await this.setSpecialBits(attributes);
+    await this.setLate(attributes, mode);
   }
 
-  /** A write and a change of the owner would clear them (chmod(2), chown(2)). */
-  private async setSpecialBits(attributes: Attributes): Promise<void> {
-    const { owner } = await this.stat();
-    await this.calls.fchmod(this.fd, (attributes.mode & 0o777) | specialBitsFor(attributes, owner));
+  /** Returns the mode to set. */
+  private async setEarly(attributes: Attributes): Promise<number> {
+    const mode = attributes.mode & 0o777;
+    if (!hasExtendedAttributes(attributes)) return mode;
+    const refused = await writeXattrs(this.fd, earlyWritesOf(attributes), attributes.demandsXattrs);
+    return modeAfter(mode, attributes.acl, refused);
   }
 
-  private async setXattrs({ xattrs = {}, acl }: Attributes): Promise<void> {
-    for (const [name, value] of Object.entries(xattrs))
-      await setXattr(this.fd, `user.${name}`, value).catch((error: unknown) => this.refuseXattr(error));
-    // Last, because it may take the right to write from the owner, who needs that for the others.
-    if (acl && hasEntries(acl)) await setAcl(this.fd, "access", acl);
+  /** Sets what a write or a change of the owner would clear (chmod(2), chown(2)). False if there is nothing. */
+  private async setLate(attributes: Attributes, mode: number): Promise<boolean> {
+    if (!attributes.specialBits && lateWritesOf(attributes).length === 0) return false;
+    const allowed = allowedForOwner(attributes, (await this.stat()).owner);
+    await writeXattrs(this.fd, lateWritesOf(allowed));
+    // An NFSv4 ACL sets the mode, too. If the request has asked for another, that one counts.
+    if (allowed.specialBits || (await this.stat()).mode !== mode)
+      await this.calls.fchmod(this.fd, mode | (allowed.specialBits ?? 0));
+    return true;
   }
 
   async fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected> {
-    await this.setXattrs(attributes);
-    const { owner, mode, mtimeNs, isNow } = attributes;
-    const filled = await this.writing(this.calls.fill(this.fd, { bytes, owner, mode: mode & 0o777, mtimeNs, isNow }));
-    if (!attributes.specialBits) return filled;
-    await this.setSpecialBits(attributes);
-    return { ...filled, stat: await this.stat() };
-  }
-
-  /**
-   * Tells an attribute that the file system refuses from a full volume. Few file systems take as many bytes as the
-   * kernel, and ext4 says ENOSPC although it has space.
-   */
-  private async refuseXattr(error: unknown): Promise<never> {
-    const code = codeOf(error) ?? "";
-    const hasSpace = code === "ENOSPC" && (await statfs(`/proc/self/fd/${this.fd}`)).bavail > BLOCKS_FREE_MIN;
-    if (hasSpace || ["E2BIG", "ERANGE", "ENOTSUP", "EOPNOTSUPP"].includes(code)) throw new XattrRefusedError(error);
-    throw error;
+    const mode = await this.setEarly(attributes);
+    const { owner, mtimeNs, isNow } = attributes;
+    const filled = await this.writing(this.calls.fill(this.fd, { bytes, owner, mode, mtimeNs, isNow }));
+    return (await this.setLate(attributes, mode)) ? { ...filled, stat: await this.stat() } : filled;
   }
 
   async copyFrom(source: Name): Promise<void> {

@@ -2,6 +2,7 @@
  * What `thread` runs: it makes the calls of each message one after the other, and answers them in one message. This
  * thread does nothing else, so a volume that hangs holds up only the callers that wait for it.
  */
+
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
@@ -9,7 +10,7 @@ import { parentPort, type TransferListItem } from "node:worker_threads";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { ExaminedEntry, FileCalls } from "./calls.js";
 import { isChangeableSync } from "./dry-run.js";
-import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, readXattrsSync, writeBackSync } from "./native.js";
+import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, writeBackSync } from "./native.js";
 import { atPath, atPaths, onDisk, spelledNamesSync } from "./on-disk.js";
 import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
 import { listSync, surveySync } from "./survey.js";
@@ -25,7 +26,8 @@ import {
   withPlainSync,
 } from "./sync-calls.js";
 import { setTimeSync } from "./times.js";
-import { type Direction, USER, XATTR_BYTES_MAX } from "./volume.js";
+import type { Direction } from "./volume.js";
+import { tryXattrsOfSync } from "./xattrs.js";
 
 export type CallName = keyof FileCalls;
 
@@ -76,9 +78,9 @@ const KERNEL: Implementations = {
     try {
       const stat = statOfSync(fd);
       if (stat.type !== "file") return undefined;
-      const xattrs = readXattrsSync(fd, USER, XATTR_BYTES_MAX);
+      const extended = tryXattrsOfSync(fd)?.extended;
       const bytes = readAtSync(fd, Math.min(bytesMax, stat.sizeBytes), 0);
-      return xattrs && { stat, xattrs: Object.fromEntries(xattrs), bytes };
+      return extended && { stat, extended, bytes };
     } catch {
       return undefined;
     } finally {

@@ -254,6 +254,8 @@ export const toStatus = (found: Buffer): ExtendedStat => ({
 });
 
 const XATTR_BYTES = 512;
+/** XATTR_SIZE_MAX and XATTR_LIST_MAX. */
+const KERNEL_BYTES_MAX = 64 * 1024;
 
 /** Flushes the file system that `fd` is in (syncfs(2)): contents and names. */
 export async function syncFileSystem(fd: number): Promise<void> {
@@ -275,17 +277,11 @@ export async function removeXattr(fd: number, name: string): Promise<void> {
 }
 
 /**
- * Names and values of a file's extended attributes whose names start with `prefix`. A name that is not UTF-8 is left
- * out, because no message could carry it. Throws ERANGE for more than `bytesMax` bytes of names, or in one value.
+ * The names of a file's extended attributes; a symlink is not followed. A name that is not UTF-8 is left out, because
+ * no message could carry it.
  */
-export async function readXattrs(path: string, prefix: string, bytesMax: number): Promise<[string, Uint8Array][]> {
-  const names = namesIn(await xattr(llistxattr, [cString(path)], bytesMax), prefix);
-  const found: [string, Uint8Array][] = [];
-  for (const name of names) {
-    found.push([name.slice(prefix.length), Buffer.from(await xattr(lgetxattr, [cString(path), name], bytesMax))]);
-  }
-  return found;
-}
+export const listXattrs = async (path: string): Promise<string[]> =>
+  namesIn(await xattr(llistxattr, [cString(path)], KERNEL_BYTES_MAX));
 
 /** Whether what is at `path` certainly has no extended attribute with one of these prefixes. A symlink is not followed. */
 export const lacksXattrs = (path: string, prefixes: readonly string[]): Promise<boolean> =>
@@ -294,38 +290,34 @@ export const lacksXattrs = (path: string, prefixes: readonly string[]): Promise<
     (error: unknown) => ["ENOTSUP", "EOPNOTSUPP"].includes(codeOf(error) ?? ""),
   );
 
-/** The value of one small extended attribute; a symlink is not followed. Throws ENODATA when there is none. */
+/** The value of one extended attribute; a symlink is not followed. Throws ENODATA when there is none. */
 export const readXattr = (path: string, name: string): Promise<Buffer> =>
-  xattr(lgetxattr, [cString(path), name], XATTR_BYTES);
+  xattr(lgetxattr, [cString(path), name], KERNEL_BYTES_MAX);
 
-/** As `readXattrs`, for an open file and on this thread. Undefined when it failed, for any reason. */
-export function readXattrsSync(fd: number, prefix: string, bytesMax: number): [string, Uint8Array][] | undefined {
+const scratch = Buffer.allocUnsafeSlow(KERNEL_BYTES_MAX);
+
+/** As `listXattrs`, for an open file and on this thread. */
+export function listXattrsSync(fd: number): string[] {
   const path = `/proc/self/fd/${fd}`;
   // Most files have none, which a call without a buffer tells.
-  const listBytes = Number(listxattr(path, null, 0));
-  if (listBytes <= 0) return listBytes === 0 ? [] : undefined;
-  const list = Buffer.allocUnsafe(bytesMax);
-  const foundBytes = Number(listxattr(path, list, list.length));
-  if (foundBytes < 0) return undefined;
-  const found: [string, Uint8Array][] = [];
-  for (const name of namesIn(list.subarray(0, foundBytes), prefix)) {
-    const value = Buffer.allocUnsafe(bytesMax);
-    const sizeBytes = Number(getxattr(path, name, value, value.length));
-    if (sizeBytes < 0) return undefined;
-    found.push([name.slice(prefix.length), new Uint8Array(value.subarray(0, sizeBytes))]);
-  }
-  return found;
+  const sizeBytes = Number(listxattr(path, null, 0)) && Number(listxattr(path, scratch, scratch.length));
+  if (sizeBytes < 0) throw lastError("listxattr");
+  return sizeBytes === 0 ? [] : namesIn(scratch.subarray(0, sizeBytes));
 }
 
-function namesIn(list: Buffer, prefix: string): string[] {
-  const names = list
-    .toString("latin1")
-    .split("\0")
-    .map((name) => Buffer.from(name, "latin1"));
+/** As `readXattr`, for an open file and on this thread. */
+export function readXattrSync(fd: number, name: string): Uint8Array {
+  const sizeBytes = Number(getxattr(`/proc/self/fd/${fd}`, name, scratch, scratch.length));
+  if (sizeBytes < 0) throw lastError("getxattr");
+  return new Uint8Array(scratch.subarray(0, sizeBytes));
+}
+
+function namesIn(list: Buffer): string[] {
+  const names = list.toString("latin1").split("\0").filter(Boolean);
   return names
+    .map((name) => Buffer.from(name, "latin1"))
     .filter(isUtf8)
-    .map(String)
-    .filter((name) => name.startsWith(prefix));
+    .map(String);
 }
 
 /** Makes `call` with a small buffer first: hardly any answer is larger. */

@@ -1,7 +1,7 @@
 import { constants, readFileSync } from "node:fs";
 import * as nodePath from "node:path";
-import { type DirectoryRights, NO_ACL } from "../model/acl.js";
-import { allOf } from "../model/each.js";
+import type { DirectoryRights } from "../model/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../model/file-metadata.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
@@ -20,7 +20,7 @@ import { CREATE, lacksXattrs, syncFileSystem } from "./native.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { copyFile, fsync, NOTHING } from "./pool.js";
-import { ACL, giveRights, readAcl, setRights } from "./rights.js";
+import { giveRights, setRights } from "./rights.js";
 import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
@@ -43,13 +43,10 @@ import {
   type Space,
   type Stat,
   type Surveyed,
-  USER,
   unless,
   type Volume,
-  XATTR_BYTES_MAX,
-  type Xattrs,
 } from "./volume.js";
-import { xattrBytes, xattrsAt } from "./xattrs.js";
+import { assignsXattrsIn, XATTR_NAMESPACES, xattrsAt } from "./xattrs.js";
 
 /** Entries of the root that are no files of users: Safefile's own, and what ext4 makes in the root of a file system. */
 const NOT_LIVE = new Set([CONTROL, "lost+found"]);
@@ -62,6 +59,7 @@ const namingLive = (name: Name) => naming((name as Partial<LiveName>).path);
 export class PosixVolume implements Volume {
   private readonly directories: LiveDirectories;
   private readonly lifts: Lifts;
+  assignsXattrs = false;
 
   private constructor(
     private readonly calls: FileCalls,
@@ -97,6 +95,7 @@ export class PosixVolume implements Volume {
     const caches = kind === "local" ? undefined : new Caches(type, plain === cephCalls);
     const calls = caches?.pastMissing(plain, control) ?? plain;
     const volume = new PosixVolume(calls, root, control, synced, kind, why, bootId, onDurabilityError, caches);
+    volume.assignsXattrs = await assignsXattrsIn(control);
     if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
     if (!caches) return volume;
     return withoutStaleNames(type === NFS ? withoutSillyRenames(volume) : volume);
@@ -147,9 +146,8 @@ export class PosixVolume implements Volume {
     return this.calls.listAll(this.controlDirectory, names);
   }
 
-  async glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {
-    const found = await this.calls.glance(this.root, path, bytesMax);
-    return found && xattrBytes(Object.entries(found.xattrs)) <= XATTR_BYTES_MAX ? found : undefined;
+  glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {
+    return this.calls.glance(this.root, path, bytesMax);
   }
 
   async examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined> {
@@ -157,13 +155,13 @@ export class PosixVolume implements Volume {
     const name = baseNameOf(path);
     const found = parent === "" ? undefined : await this.calls.examineBeneath(this.root, parent, name, sizeBytes);
     if (found && !found.hasXattrs)
-      return found.stat && { stat: found.stat, xattrs: {}, acl: NO_ACL, sha256: found.sha256 };
+      return found.stat && { stat: found.stat, extended: NO_ATTRIBUTES, sha256: found.sha256 };
     await using live = await this.locate(path);
     const stat = await this.stat(live);
-    if (stat?.type !== "file") return stat && { stat, xattrs: {}, acl: NO_ACL, sha256: undefined };
-    const [xattrs, acl] = await allOf([this.xattrs(live), this.acl(live)]);
+    if (stat?.type !== "file") return stat && { stat, extended: NO_ATTRIBUTES, sha256: undefined };
+    const extended = await this.extended(live);
     await using handle = stat.sizeBytes === sizeBytes ? await this.openIfPlain(live) : undefined;
-    return { stat, xattrs, acl, sha256: (await handle?.inspect(sizeBytes))?.sha256 };
+    return { stat, extended, sha256: (await handle?.inspect(sizeBytes))?.sha256 };
   }
 
   private openIfPlain(name: Name): Promise<Handle | undefined> {
@@ -342,16 +340,13 @@ export class PosixVolume implements Volume {
     await this.syncDirectory({ at: nodePath.dirname(target.at) });
   }
 
-  async xattrs(name: Name): Promise<Xattrs> {
-    return (await this.calls.isBare(name.at)) ? {} : await xattrsAt(name.at).catch(namingLive(name));
+  async extended(name: Name): Promise<LiveAttributes> {
+    if (await this.calls.isBare(name.at)) return NO_ATTRIBUTES;
+    return (await xattrsAt(name.at).catch(namingLive(name))).extended;
   }
 
   isBare(name: Name): Promise<boolean> {
-    return this.caches ? lacksXattrs(name.at, [USER, ACL]) : this.calls.isBare(name.at);
-  }
-
-  async acl(name: Name): Promise<Uint8Array> {
-    return (await this.calls.isBare(name.at)) ? NO_ACL : await readAcl(name.at);
+    return this.caches ? lacksXattrs(name.at, XATTR_NAMESPACES) : this.calls.isBare(name.at);
   }
 
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {

@@ -17,7 +17,7 @@ import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } fr
 const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(320)].flatMap((ms) => [ms, 0, 0, 0]);
 
 /** The calls of a volume that change nothing, and that steady.ts does not repeat whole. */
-const LOOKS = ["examine", "xattrs", "acl", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
+const LOOKS = ["examine", "extended", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
 
 /** Repeats lie within each other, and must not multiply. */
 const givenUp = new WeakSet<Error>();

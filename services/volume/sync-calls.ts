@@ -1,15 +1,17 @@
 /** Synchronous calls of the file system. The event loop makes none of them. */
+
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import type { Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
-import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync, readXattrsSync } from "./native.js";
+import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "./native.js";
 import { onDisk } from "./on-disk.js";
 import { NOT_GIVEN, NOTHING, some } from "./pool.js";
-import { ACL, toRights } from "./rights.js";
+import { toRights } from "./rights.js";
 import { toStat } from "./stat.js";
 import { setTimeSync } from "./times.js";
-import { codeOf, DurabilityError, type Inspected, type Stat, USER, XATTR_BYTES_MAX } from "./volume.js";
+import { codeOf, DurabilityError, type Inspected, type Stat } from "./volume.js";
+import { tryXattrsOfSync } from "./xattrs.js";
 
 /** As `unless`, for a synchronous call. */
 export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
@@ -127,7 +129,6 @@ export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: Filling): 
 }
 
 export function rightsOfOpenSync(directory: number) {
-  const acls = readXattrsSync(directory, ACL, XATTR_BYTES_MAX);
-  const xattrs = acls && readXattrsSync(directory, USER, XATTR_BYTES_MAX);
-  return acls && xattrs && toRights(fs.fstatSync(directory), acls, xattrs);
+  const found = tryXattrsOfSync(directory);
+  return found && toRights(fs.fstatSync(directory), found);
 }

@@ -2,8 +2,10 @@
  * The only door to the disk. Code outside this folder works with names and handles; what a name means to the file
  * system stays in here. `PosixVolume` is the real implementation.
  */
+
 import { errnoName, isRefusal } from "../errors/errno.js";
 import type { DirectoryRights } from "../model/acl.js";
+import type { LiveAttributes, PartialMetadata } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import type { VolumeKind } from "./kind.js";
 
@@ -61,27 +63,22 @@ export interface FileOwner {
   readonly gid: number;
 }
 
-/** Extended attributes by name, without the "user." that all of them have. */
-export type Xattrs = Readonly<Record<string, Uint8Array>>;
-
-/** The beginning of their names. */
+/** The beginning of the names of `FileMetadata.xattrs`. */
 export const USER = "user.";
 /** The most that the API promises to keep, for all extended attributes of one file together. */
 export const XATTR_BYTES_MAX = 64 * 1024;
 
-export interface Attributes {
+/**
+ * For a file that has no extended attributes yet. It gets what the file system and the rights of this process allow.
+ * Without its ACL it gets a narrower mode (`modeUnder`), and without its owner no privileges (`allowedForOwner`).
+ */
+export interface Attributes extends PartialMetadata {
   readonly mode: number;
-  /** Set last, as far as the file has got the user and the group of `owner` (`specialBitsFor`). */
-  readonly specialBits?: number | undefined;
   readonly mtimeNs: bigint;
   /** Whether `mtimeNs` only stands for the present. `Handle.fill` may then keep the time of its write, if that is no earlier. */
   readonly isNow?: boolean | undefined;
-  /** Set as far as this process has the right to. */
-  readonly owner?: FileOwner | undefined;
-  /** Set on a file that has none yet. */
-  readonly xattrs?: Xattrs | undefined;
-  /** The access ACL, which goes with `mode`, for a file that has none yet; undefined for none. */
-  readonly acl?: Uint8Array | undefined;
+  /** Throws XattrRefusedError for a `user.` attribute or an ACL that does not fit. */
+  readonly demandsXattrs?: boolean | undefined;
 }
 
 export interface Stat {
@@ -108,7 +105,7 @@ export interface Inspected {
 /** A plain file as it was at one look. */
 export interface Glance {
   readonly stat: Stat;
-  readonly xattrs: Xattrs;
+  readonly extended: LiveAttributes;
   /** Its first bytes, up to what was asked for. */
   readonly bytes: Uint8Array;
 }
@@ -124,9 +121,7 @@ export interface Surveyed {
 export interface Examined {
   readonly stat: Stat;
   /** Those of a plain file. */
-  readonly xattrs: Xattrs;
-  /** The access ACL; NO_ACL for anything but a plain file. */
-  readonly acl: Uint8Array;
+  readonly extended: LiveAttributes;
   /** For a plain file that has the size asked for and is still there. */
   readonly sha256: Uint8Array | undefined;
 }
@@ -200,6 +195,8 @@ export interface Volume {
   readonly kind: VolumeKind;
   /** Whether a host may go on finding a file by its old name while it uses the new one, as on GlusterFS. */
   readonly keepsOldNames?: boolean;
+  /** Whether new files get system attributes by themselves, as with SELinux and on NFS 4. */
+  readonly assignsXattrs?: boolean;
   /** Changes with every start of this host's kernel. */
   readonly bootId: string;
 
@@ -287,12 +284,10 @@ export interface Volume {
   syncDirectory(name: Name): Promise<void>;
   /** Copies a whole file into one that must not exist, sharing blocks where the file system can; durable on return. */
   copyDurably(source: Name, target: Name): Promise<void>;
-  /** The extended attributes of a plain file whose names start with "user."; none where the file system has none. */
-  xattrs(name: Name): Promise<Xattrs>;
-  /** True if one call shows that `xattrs` and `acl` would find nothing. */
+  /** The extended attributes and the ACL of a plain file; none where the file system has none. */
+  extended(name: Name): Promise<LiveAttributes>;
+  /** True if one call shows that `extended` would find nothing. */
   isBare?(name: Name): Promise<boolean>;
-  /** The access ACL of a file; NO_ACL where its permission bits say all of it. */
-  acl(name: Name): Promise<Uint8Array>;
   /** Owner and ACLs of a live directory ("" is the root); undefined when it is not there. Throws as `locate` does. */
   rights(directory: FilePath | ""): Promise<DirectoryRights | undefined>;
   /**

@@ -1,22 +1,103 @@
-import { readXattrs } from "./native.js";
-import { codeOf, USER, XATTR_BYTES_MAX, type Xattrs } from "./volume.js";
+/** Reads the extended attributes and ACLs of files and directories. */
 
-const ATTEMPTS_MAX = 16;
+import { NO_ACL } from "../model/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../model/file-metadata.js";
+import { isSystemXattr, isTrivialNfs4Acl, NFS4_ACL } from "../model/xattrs.js";
+import { listXattrs, listXattrsSync, readXattr, readXattrSync } from "./native.js";
+import { codeOf, USER, unless, XATTR_BYTES_MAX } from "./volume.js";
 
-/** The extended attributes of what is at `path`, without following a symlink; none where the file system has none. */
-export async function xattrsAt(path: string, attempt = 1): Promise<Xattrs> {
+export const ACCESS_ACL_XATTR = "system.posix_acl_access";
+export const DEFAULT_ACL_XATTR = "system.posix_acl_default";
+/** Each name that is stored begins with one of these. */
+export const XATTR_NAMESPACES = [USER, "system.", "security.", "trusted."];
+/** Room for an ACL of Windows and one of NFS 4, each of the largest size. */
+const SYSTEM_BYTES_MAX = 3 * XATTR_BYTES_MAX;
+
+/** The file system has none, or the file or the attribute was removed after the listing. */
+const ABSENT = ["ENOTSUP", "EOPNOTSUPP", "ENOENT", "ENODATA"];
+/** A system attribute that this process cannot read must not keep it from the file. */
+const UNREADABLE = [...ABSENT, "EACCES", "EPERM", "EINVAL", "EOVERFLOW", "E2BIG"];
+
+export interface FoundXattrs {
+  readonly extended: LiveAttributes;
+  readonly defaultAcl: Uint8Array;
+}
+
+export const NONE_FOUND: FoundXattrs = { extended: NO_ATTRIBUTES, defaultAcl: NO_ACL };
+
+const isStored = (name: string): boolean =>
+  name.startsWith(USER) || name === ACCESS_ACL_XATTR || name === DEFAULT_ACL_XATTR || isSystemXattr(name);
+
+const ignoredFor = (name: string): string[] => (isSystemXattr(name) ? UNREADABLE : ABSENT);
+
+/** Those of what is at `path`, without following a symlink. Throws ERANGE for too many bytes. */
+export async function xattrsAt(path: string, withUser = true): Promise<FoundXattrs> {
+  const found = new Collected();
+  for (const name of (await unless(ABSENT, listXattrs(path))) ?? []) {
+    if (!isStored(name) || (!withUser && name.startsWith(USER))) continue;
+    const value = await unless(ignoredFor(name), readXattr(path, name));
+    found.add(name, value && Buffer.from(value));
+  }
+  return found.all();
+}
+
+/** As `xattrsAt`, for an open file and on this thread. */
+export function xattrsOfSync(fd: number): FoundXattrs {
+  const names = ignoring(ABSENT, () => listXattrsSync(fd));
+  if (!names?.length) return NONE_FOUND;
+  const found = new Collected();
+  for (const name of names.filter(isStored))
+    found.add(
+      name,
+      ignoring(ignoredFor(name), () => readXattrSync(fd, name)),
+    );
+  return found.all();
+}
+
+/** Undefined after any failure. The single calls of `Volume` then meet it again, and explain it. */
+export function tryXattrsOfSync(fd: number): FoundXattrs | undefined {
   try {
-    const found = await readXattrs(path, USER, XATTR_BYTES_MAX);
-    if (xattrBytes(found) > XATTR_BYTES_MAX)
-      throw Object.assign(new Error("too many extended attributes"), { code: "ERANGE" });
-    return Object.fromEntries(found);
+    return xattrsOfSync(fd);
+  } catch {
+    return undefined;
+  }
+}
+
+/** `Volume.assignsXattrs`, told from a directory that the service has made. */
+export const assignsXattrsIn = async (directory: number): Promise<boolean> =>
+  (await listXattrs(`/proc/self/fd/${directory}/`).catch(() => [])).some(isSystemXattr);
+
+function ignoring<T>(codes: readonly string[], call: () => T): T | undefined {
+  try {
+    return call();
   } catch (error) {
-    if (["ENOTSUP", "EOPNOTSUPP", "ENOENT"].includes(codeOf(error) ?? "")) return {};
-    // One of them was removed between its name and its value.
-    if (codeOf(error) === "ENODATA" && attempt < ATTEMPTS_MAX) return await xattrsAt(path, attempt + 1);
+    if (codes.includes(codeOf(error) ?? "")) return undefined;
     throw error;
   }
 }
 
-export const xattrBytes = (found: readonly [string, Uint8Array][]): number =>
-  found.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+class Collected {
+  private readonly user = { entries: [] as [string, Uint8Array][], leftBytes: XATTR_BYTES_MAX };
+  private readonly system = { entries: [] as [string, Uint8Array][], leftBytes: SYSTEM_BYTES_MAX };
+  private acl = NO_ACL;
+  private defaultAcl = NO_ACL;
+
+  add(name: string, value: Uint8Array | undefined): void {
+    if (!value || (name === NFS4_ACL && isTrivialNfs4Acl(value))) return;
+    if (name === ACCESS_ACL_XATTR) this.acl = value;
+    else if (name === DEFAULT_ACL_XATTR) this.defaultAcl = value;
+    else {
+      const group = name.startsWith(USER) ? this.user : this.system;
+      const key = group === this.user ? name.slice(USER.length) : name;
+      group.entries.push([key, value]);
+      group.leftBytes -= key.length + value.length;
+      if (group.leftBytes < 0) throw Object.assign(new Error("too many extended attributes"), { code: "ERANGE" });
+    }
+  }
+
+  all(): FoundXattrs {
+    const xattrs = Object.fromEntries(this.user.entries);
+    const systemXattrs = Object.fromEntries(this.system.entries);
+    return { extended: { xattrs, acl: this.acl, systemXattrs }, defaultAcl: this.defaultAcl };
+  }
+}

@@ -1,11 +1,12 @@
 /** One story on one replica: a tree that exists already is found unprotected, captured, changed, and kept captured. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { CaptureState, IncidentKind, isReason, type SafefileClient } from "@safefile/client";
-import { specialBitsFor } from "../../services/model/content.js";
+import { allowedForOwner } from "../../services/model/file-metadata.js";
 import { collect } from "../clients/fake-server.js";
 import { until } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -160,7 +161,9 @@ test("setuid, setgid and sticky bits come back with the file, and no caller gets
   }
   // As for a replica that is not root, and cannot give the file away.
   const stored = { specialBits: 0o7000, owner: { uid: 1, gid: 2 } };
-  const given = [stored.owner, { uid: 9, gid: 2 }, { uid: 1, gid: 9 }].map((owner) => specialBitsFor(stored, owner));
+  const given = [stored.owner, { uid: 9, gid: 2 }, { uid: 1, gid: 9 }].map(
+    (owner) => allowedForOwner(stored, owner).specialBits,
+  );
   assert.deepEqual(given, [0o7000, 0o3000, 0o5000]);
 });
 

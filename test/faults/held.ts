@@ -2,9 +2,10 @@ import fs from "node:fs";
 import { lstat, mkdir, readFile, readlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
-import { readXattrs, setXattr } from "../../services/volume/native.js";
+import { setXattr } from "../../services/volume/native.js";
 import { contentOf } from "../crash/content.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
+import { readXattrs } from "../support/rights.js";
 import type { Operation } from "./operations.js";
 import type { Site } from "./site.js";
 
@@ -77,7 +78,7 @@ async function lookAt(at: string): Promise<Held> {
     const stats = await lstat(at);
     if (stats.isDirectory()) return "directory";
     if (stats.isSymbolicLink()) return link(await readlink(at));
-    const xattrs = await readXattrs(at, XATTR, 4096);
+    const xattrs = await readXattrs(at, XATTR);
     return {
       bytes: await readFile(at),
       mode: stats.mode & 0o7777,

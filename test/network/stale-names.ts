@@ -66,8 +66,7 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
     other: { volume },
   }) {
     const looks: Record<string, (live: LiveName) => Promise<unknown>> = {
-      xattrs: (live) => volume.xattrs(live),
-      acl: (live) => volume.acl(live),
+      extended: (live) => volume.extended(live),
       examine: ({ path }) => volume.examine(path, 3),
       peek: ({ path }) => volume.peek(path),
       dryRun: ({ path }) => volume.dryRun(path, "in"),
@@ -89,7 +88,7 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
         await rm(`${roots[0]}/${removed}`, { recursive: true });
         await make();
         // A name whose held directory is gone cannot be looked up again.
-        if (removed === top && (call === "xattrs" || call === "acl")) continue;
+        if (removed === top && call === "extended") continue;
         if (await look(live).then(() => false, isStale)) stale.push(removed);
       }
     assert.deepEqual(stale, []);

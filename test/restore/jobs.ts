@@ -14,7 +14,7 @@ import {
   type SafefileClient,
   type StartRestoreRequestSchema,
 } from "@safefile/client";
-import { readXattrs } from "../../services/volume/native.js";
+import { readXattrs } from "../support/rights.js";
 import { snapshotTree } from "../support/volume.js";
 
 export type Request = MessageInitShape<typeof StartRestoreRequestSchema>;
@@ -85,8 +85,8 @@ export async function treeOf(root: string) {
         ...entry,
         uid,
         gid,
-        xattrs: await readXattrs(file, "user.", 65_536),
-        acls: await readXattrs(file, "system.", 65_536),
+        xattrs: await readXattrs(file, "user."),
+        acls: await readXattrs(file, "system."),
       },
     });
   }

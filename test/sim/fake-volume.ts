@@ -1,4 +1,5 @@
 import { type DirectoryRights, NO_ACL } from "../../services/model/acl.js";
+import { type LiveAttributes, NO_ATTRIBUTES } from "../../services/model/file-metadata.js";
 import { baseNameOf, type FilePath, parentOf } from "../../services/model/path.js";
 import {
   type Attributes,
@@ -15,7 +16,6 @@ import {
   succeeded,
   unless,
   type Volume,
-  type Xattrs,
 } from "../../services/volume/volume.js";
 import { type FakeDisk, failure, type Place } from "./fake-disk.js";
 import { FakeHandle, statOf } from "./fake-handle.js";
@@ -140,16 +140,16 @@ export class FakeVolume implements Volume {
     if (!file) return undefined;
     const stat = await this.step("fstat", live.at, () => statOf(this.disk, file));
     const bytes = await this.step("read", live.at, () => Buffer.from(file.content.subarray(0, bytesMax)));
-    return { stat, bytes, xattrs: file.rights.xattrs };
+    return { stat, bytes, extended: { ...NO_ATTRIBUTES, xattrs: file.rights.xattrs } };
   }
 
   async examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined> {
     await using live = await this.locate(path);
     const stat = await this.stat(live);
-    if (stat?.type !== "file") return stat && { stat, xattrs: {}, acl: NO_ACL, sha256: undefined };
-    const xattrs = await this.xattrs(live);
+    if (stat?.type !== "file") return stat && { stat, extended: NO_ATTRIBUTES, sha256: undefined };
+    const extended = await this.extended(live);
     const handle = stat.sizeBytes === sizeBytes ? await unless(["ENOENT"], this.openRead(live)) : undefined;
-    return { stat, xattrs, acl: NO_ACL, sha256: (await handle?.inspect(sizeBytes))?.sha256 };
+    return { stat, extended, sha256: (await handle?.inspect(sizeBytes))?.sha256 };
   }
 
   async locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }> {
@@ -331,18 +331,10 @@ export class FakeVolume implements Volume {
     await this.syncDirectory(parent.parts.length > 0 ? parent : this.control("."));
   }
 
-  xattrs(name: Name): Promise<Xattrs> {
-    return this.step("xattrs", name.at, () => this.disk.find(this.place(name))?.rights.xattrs ?? {}).catch(
-      (error: unknown) => {
-        if (codeOf(error) !== "ENOENT") throw error;
-        return {};
-      },
-    );
-  }
-
   /** The fake disk has no ACLs, and no directories that pass on their group. */
-  async acl(): Promise<Uint8Array> {
-    return NO_ACL;
+  async extended(name: Name): Promise<LiveAttributes> {
+    const reading = this.step("xattrs", name.at, () => this.disk.find(this.place(name))?.rights.xattrs);
+    return { ...NO_ATTRIBUTES, xattrs: (await unless(["ENOENT"], reading)) ?? {} };
   }
 
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
@@ -352,7 +344,7 @@ export class FakeVolume implements Volume {
     );
     const { uid, gid } = found?.rights ?? {};
     if (uid === undefined || gid === undefined) return undefined;
-    return { owner: { uid, gid }, setgid: false, acl: NO_ACL, defaultAcl: NO_ACL };
+    return { owner: { uid, gid }, setgid: false, acl: NO_ACL, defaultAcl: NO_ACL, systemXattrs: {} };
   }
 
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {

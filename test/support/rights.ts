@@ -1,6 +1,7 @@
 import { chmod, chown, lstat, open } from "node:fs/promises";
-import { setXattr } from "../../services/volume/native.js";
-import { readAcl, readRights } from "../../services/volume/rights.js";
+import { listXattrs, readXattr, setXattr } from "../../services/volume/native.js";
+import { readRights } from "../../services/volume/rights.js";
+import { xattrsAt } from "../../services/volume/xattrs.js";
 
 const ANYBODY = 0xffffffff;
 const TAGS = { owner: 0x01, user: 0x02, group: 0x04, namedGroup: 0x08, mask: 0x10, others: 0x20 };
@@ -29,7 +30,7 @@ export async function rightsAt(path: string) {
   const { uid, gid, mode } = await lstat(path);
   const plain = { uid, gid, mode: (mode & 0o7777).toString(8) };
   const isDirectory = (mode & 0o170000) === 0o040000;
-  if (!isDirectory) return { ...plain, acl: Buffer.from(await readAcl(path)).toString("hex") };
+  if (!isDirectory) return { ...plain, acl: Buffer.from((await xattrsAt(path)).extended.acl).toString("hex") };
   const { acl, defaultAcl } = await readRights(path);
   return { ...plain, acl: Buffer.from(acl).toString("hex"), defaultAcl: Buffer.from(defaultAcl).toString("hex") };
 }
@@ -43,3 +44,9 @@ export async function hand(path: string, gid: number, mode: number): Promise<voi
 /** An owner that this process may give a file. Only root may choose, and any other user gets its own ids. */
 export const ownerToGive = (uid: number, gid: number): { uid: number; gid: number } =>
   process.geteuid!() === 0 ? { uid, gid } : { uid: process.geteuid!(), gid: process.getegid!() };
+
+/** Names and values of the extended attributes that begin with `prefix`, without it. */
+export async function readXattrs(path: string, prefix: string): Promise<[string, Uint8Array][]> {
+  const names = (await listXattrs(path)).filter((name) => name.startsWith(prefix));
+  return await Promise.all(names.map(async (name) => [name.slice(prefix.length), await readXattr(path, name)]));
+}

@@ -77,7 +77,7 @@ for (const kind of ["local", "network"] as const)
         const stat = fs.statSync(at(path), { bigint: true });
         assert.deepEqual([stat.mode & 0o7777n, stat.nlink, stat.mtimeNs], [0o446n, 1n, mtimeNs ?? stat.mtimeNs], path);
         assert(bytes.equals(fs.readFileSync(at(path))) && bytes.equals(await storedAt(core, path, 1)), path);
-        const { xattrs } = (await core.volume.examine(path, 0))!;
+        const { xattrs } = (await core.volume.examine(path, 0))!.extended;
         assert.deepEqual(Object.keys(xattrs), name.endsWith("marked") ? ["mark"] : [], path);
         assert.equal((await core.files.peek(path))?.revision, 1, path);
       }
@@ -110,12 +110,12 @@ for (const kind of ["local", "network"] as const)
     ]);
     const inline = FILES.tiny!;
     const bytes = { sha256: hash("sha256", inline, "buffer"), sizeBytes: inline.length, body: { inline } };
-    const find = async () => ({ ...bytes, mode: 0o750, specialBits: 0o4000, owner, acl, xattrs: {} });
+    const find = async () => ({ ...bytes, mode: 0o750, specialBits: 0o4000, owner, acl, xattrs: {}, systemXattrs: {} });
     const path = "a/program" as FilePath;
     const source = { from: "revision" as const, path, revision: 1, sizeBytes: inline.length, find };
     await large({ intents: [{ path, kind: "RESTORE", source, mode: 0o750, precondition: ANYTHING }] });
     assert.equal(fs.statSync(at(path)).mode & 0o7777, 0o4750, "the mode is wrong");
-    assert(acl.equals((await core.volume.examine(path, 0))!.acl), "the ACL is wrong");
+    assert(acl.equals((await core.volume.examine(path, 0))!.extended.acl), "the ACL is wrong");
   });
 
 test("the single calls, like the thread, do without an owner that the user namespace does not map", async (t) => {

@@ -33,13 +33,13 @@ export const CONTENTS: Rules = {
     assert.deepEqual(after.owner, owner);
     assert(after.ctimeNs > before.ctimeNs);
     assert.equal(after.inode, before.inode);
-    const found = await volume.xattrs(name);
+    const found = (await volume.extended(name)).xattrs;
     assert.deepEqual(Object.keys(found).sort(), ["note", "other"]);
     assert.deepEqual(Buffer.from(found.note as Uint8Array), xattrs.note);
-    assert.deepEqual(await volume.xattrs(volume.control("none")), {});
+    assert.deepEqual((await volume.extended(volume.control("none"))).xattrs, {});
     const other = volume.control("two");
     await put(volume, other, "");
-    assert.deepEqual(await volume.xattrs(other), {});
+    assert.deepEqual((await volume.extended(other)).xattrs, {});
   },
 
   "a file is filled in one go": async ({ volume, mayGive }) => {
@@ -61,7 +61,7 @@ export const CONTENTS: Rules = {
       const found = Buffer.alloc(sizeBytes);
       assert.equal(await handle.read(found, 0), sizeBytes);
       assert(found.equals(bytes));
-      assert.deepEqual(Object.keys(await volume.xattrs(name)), ["note"]);
+      assert.deepEqual(Object.keys((await volume.extended(name)).xattrs), ["note"]);
     }
     await using readable = await volume.openRead(volume.control("one-1"));
     await fails(readable.fill(Buffer.from("x"), { mode: 0o600, mtimeNs: 0n }), "EBADF");

@@ -77,7 +77,7 @@ export const LIVE: Rules = {
       const stat = await volume.stat(live);
       const sha256 = createHash("sha256").update("plain").digest();
       const found = await volume.examine(path(at), 5);
-      assert.deepEqual([found?.stat, found?.xattrs], [stat, {}]);
+      assert.deepEqual([found?.stat, found?.extended.xattrs], [stat, {}]);
       assert(sha256.equals(found?.sha256 ?? Buffer.alloc(0)));
       for (const sizeBytes of [0, 4, 6, 1_000_000])
         assert.deepEqual(await volume.examine(path(at), sizeBytes), {
@@ -90,7 +90,7 @@ export const LIVE: Rules = {
       const note = Buffer.alloc(2_000, "note");
       await handle.setAttributes({ mode: 0o640, mtimeNs: 0n, xattrs: { note } });
       const noted = await volume.examine(path(at), 5);
-      assert(note.equals(noted?.xattrs.note ?? Buffer.alloc(0)));
+      assert(note.equals(noted?.extended.xattrs.note ?? Buffer.alloc(0)));
       assert(sha256.equals(noted?.sha256 ?? Buffer.alloc(0)));
       const large = Buffer.alloc(100_000, "large");
       await handle.write(large, 0);
@@ -150,7 +150,7 @@ export const LIVE: Rules = {
           await using live = await volume.locate(path(file));
           assert.deepEqual(found?.stat, await volume.stat(live));
           assert.equal(Buffer.from(found?.bytes ?? []).toString(), content.slice(0, bytesMax));
-          assert.deepEqual(found?.xattrs, {});
+          assert.deepEqual(found?.extended.xattrs, {});
         }
       }
     }
@@ -160,7 +160,7 @@ export const LIVE: Rules = {
     await handle.setAttributes({ mode: 0o644, mtimeNs: 0n, xattrs: { note: value, other: Buffer.from("") } });
     const found = await volume.glance(path("a/attributed"), 10);
     if (volume.kind === "network") return;
-    const { note, other, ...rest } = found?.xattrs ?? {};
+    const { note, other, ...rest } = found?.extended.xattrs ?? {};
     assert.deepEqual([Buffer.from(note ?? []), Buffer.from(other ?? [])], [value, Buffer.from("")]);
     assert(other && Object.keys(rest).length === 0);
   },

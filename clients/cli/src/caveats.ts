@@ -4,6 +4,8 @@ import { unsteadyLines } from "./unsteady.js";
 
 export interface Caveats {
   readonly ownersNotKept?: number;
+  readonly attributesNotKept?: number;
+  readonly modesWidened?: number;
   readonly filesUnsteady?: number;
   readonly hardLinksNotKept?: number;
   readonly directoryTimesNotKept?: number;
@@ -27,6 +29,19 @@ export function caveatsOf(document: Caveats): string[] {
       "entry did not keep its",
       "entries did not keep their",
       "owner or group: only a service that runs as root can give files away",
+    ),
+    ...line(
+      document.attributesNotKept,
+      "entry did not keep all its",
+      "entries did not keep all their",
+      "ACLs, extended attributes or special bits: the volume cannot hold them, the service may not set them, " +
+        "or this kind of change drops them",
+    ),
+    ...line(
+      document.modesWidened,
+      "file has got its local mode, which opens it",
+      "files have got their local modes, which open them",
+      "to more users than before. `safefile chmod` changes that, and --mode names another one",
     ),
     ...line(
       filesUnsteady,

@@ -1,6 +1,7 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Download } from "@safefile/client";
+import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { unspelled } from "#services/model/spelling.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
@@ -62,7 +63,7 @@ async function getFile(
     return await getFile(context, noteRelease(context, from, download.file.releasePath), into, target, options);
   }
   const progress = new Progress(output, baseName(from), context.progress);
-  const { mode, mtimeNs } = attributesOf(download);
+  const { mode, isStripped, mtimeNs } = attributesOf(download);
   const bytesTotal = download.sizeBytes;
   let bytesDone = 0;
   try {
@@ -80,6 +81,7 @@ async function getFile(
   const about = file ? { file: fileDocument(file) } : stored ? { revision: revisionDocument(stored) } : {};
   const rights = target.kind === "file" ? `, mode ${modeText(mode)}` : "";
   await output.result({ local: into, ...about }, `${shownName(into)}: ${sizeText(bytesTotal)}${rights}`);
+  if (isStripped && target.kind === "file") output.note(`safefile: ${attributesNote(1)}`);
   if (file?.unsteady) output.note(unsteadyLines([file.path]).join());
 }
 

@@ -41,6 +41,10 @@ export function changeOf(file: SentFile, options: PutOptions, requestId: string)
   return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
 }
 
+/** A mode that the caller has named needs no remark. */
+export const widenedDocument = ({ modesWidened }: MutationResult, { mode }: PutOptions) =>
+  modesWidened > 0n && mode === undefined ? { modesWidened: Number(modesWidened) } : undefined;
+
 /** What became of one file. */
 export interface Sent {
   /** Undefined when the service had the file already. */

@@ -4,6 +4,7 @@ import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "./left-out.js";
 import { shellWord } from "./names.js";
+import { type PutOptions, widenedDocument } from "./put-file.js";
 import { ownersDocument, sizeText } from "./shown.js";
 
 export const sizeOf = (entry: LocalFile | LocalLink): number => ("target" in entry ? 0 : entry.sizeBytes);
@@ -17,7 +18,8 @@ export class PutReport {
   /** How many calls in a row the service has not answered. */
   unanswered = 0;
   readonly operationIds: string[] = [];
-  #ownersNotKept = 0n;
+  readonly #caveats = { ownersNotKept: 0n, attributesNotKept: 0n };
+  #modesWidened = 0;
   readonly #counts = { written: 0, unchanged: 0, failed: 0, leftOut: 0 };
   #exitCode: number = EXIT.ok;
 
@@ -68,8 +70,10 @@ export class PutReport {
     await this.context.output.item(document, isPlanned ? `would write ${path}` : undefined);
   }
 
-  countOwners(result: MutationResult): void {
-    this.#ownersNotKept += result.ownersNotKept;
+  countCaveats(result: MutationResult, options: PutOptions): void {
+    this.#caveats.ownersNotKept += result.ownersNotKept;
+    this.#caveats.attributesNotKept += result.attributesNotKept;
+    this.#modesWidened += widenedDocument(result, options)?.modesWidened ?? 0;
   }
 
   /** Counts an entry as dealt with. */
@@ -104,7 +108,8 @@ export class PutReport {
           requestId: run,
           operationIds: this.operationIds,
         },
-        ...ownersDocument({ ownersNotKept: this.#ownersNotKept }),
+        ...ownersDocument(this.#caveats),
+        ...(this.#modesWidened > 0 && { modesWidened: this.#modesWidened }),
         ...(this.isDryRun && { dryRun: true }),
       },
       `${parts.join(", ")}; ${sizeText(this.bytesTotal)}`,

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { isReason, SyncError } from "@safefile/client";
 import { composedIn } from "@safefile/client/internal/sync/composed-names";
+import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { LocalChangeError } from "@safefile/client/internal/sync/local-change";
 import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
 import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
@@ -35,6 +36,7 @@ export async function putTree(
   const report = new PutReport(context, tree, options.dryRun ?? false);
   for (const entry of [...tree.leftOut, ...tree.vanished.map(wentAway)]) await report.leaveOut(entry);
   for (const { path, reason } of tree.skipped) output.note(`safefile: ${path}: skipped: ${reason}`);
+  if (tree.stripped > 0) output.note(`safefile: ${attributesNote(tree.stripped)}`);
   await new TreePut(context, tree, target, options, report).run(local);
 }
 
@@ -125,7 +127,7 @@ class TreePut {
         keepFormat: true,
       });
       this.report.operationIds.push(result.operationId);
-      this.report.countOwners(result);
+      this.report.countCaveats(result, options);
     } catch (error) {
       // The id stands for these very files. They are written, and that has made directories which now need no step.
       if (!isReason(error, "REQUEST_ID_REUSED")) throw error;

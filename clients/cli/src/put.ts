@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { attributesNote, plainModesOf } from "@safefile/client/internal/sync/local-attributes";
 import { fileOf } from "@safefile/client/internal/sync/local-tree";
 import { spelled } from "#services/model/spelling.js";
 import { changedLine, changeOptions } from "./change.js";
@@ -11,7 +12,7 @@ import { sourceName, withPulse, withSource } from "./local-source.js";
 import { onDisk } from "./names.js";
 import { withProducer } from "./producer.js";
 import { counted, Progress } from "./progress.js";
-import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX } from "./put-file.js";
+import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX, widenedDocument } from "./put-file.js";
 import { putTree } from "./put-tree.js";
 import { resultDocument } from "./shown.js";
 
@@ -38,7 +39,10 @@ export async function put(context: CommandContext, local: string, target: string
     ? `${volumePath(target)}/${spelled(name.isWellFormed() ? name.normalize("NFC") : name)}`
     : target;
   if (!found.isFile()) return putPiped(context, local, filePath(into), options);
-  return putFile(context, fileOf(local, filePath(into), found), options);
+  const file = fileOf(local, filePath(into), found);
+  const plainMode = (await plainModesOf([file], context.signal)).get(local);
+  await putFile(context, { ...file, mode: plainMode ?? file.mode }, options);
+  if (plainMode !== undefined) context.output.note(`safefile: ${attributesNote(1)}`);
 }
 
 /** `put --run COMMAND PATH` */
@@ -114,5 +118,9 @@ async function putFile(context: CommandContext, file: SentFile, options: PutOpti
   if (result === undefined) {
     const document = { path: file.relative, unchanged: true, sha256 };
     await output.result(document, `${file.relative} is unchanged`);
-  } else await output.result({ ...resultDocument(result), ...resumed }, changedLine(file.relative, result));
+  } else
+    await output.result(
+      { ...resultDocument(result), ...widenedDocument(result, options), ...resumed },
+      changedLine(file.relative, result),
+    );
 }

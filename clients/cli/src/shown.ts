@@ -118,13 +118,18 @@ export function authorText({
 
 const moveEndDocument = ({ path, revision }: MoveEnd) => ({ path, revision: Number(revision) });
 
-/** The count of entries that lack their owner, and the warnings, if there are any. `Output` tells people of the count. */
-export function ownersDocument(
-  ...counted: readonly ({ readonly ownersNotKept: bigint; readonly warnings?: readonly string[] } | undefined)[]
-) {
+type Counted = Pick<MutationResult, "ownersNotKept" | "attributesNotKept"> & { readonly warnings?: readonly string[] };
+
+/** The counts of entries that lack their owner or other attributes, and any warnings. `Output` tells of the counts. */
+export function ownersDocument(...counted: readonly (Counted | undefined)[]) {
+  const attributesNotKept = counted.reduce((sum, each) => sum + Number(each?.attributesNotKept ?? 0), 0);
   const ownersNotKept = counted.reduce((sum, each) => sum + Number(each?.ownersNotKept ?? 0), 0);
   const warnings = counted.flatMap((each) => each?.warnings ?? []);
-  return { ...(ownersNotKept > 0 && { ownersNotKept }), ...(warnings.length > 0 && { warnings }) };
+  return {
+    ...(ownersNotKept > 0 && { ownersNotKept }),
+    ...(attributesNotKept > 0 && { attributesNotKept }),
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
 export function resultDocument(result: MutationResult) {

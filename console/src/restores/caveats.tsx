@@ -12,6 +12,7 @@ export function Caveats({ progress }: { progress: RestoreProgress }) {
     [progress.filesUnsteady, "Files whose content was read while another program wrote it, and needs a check"],
     [progress.hardLinksNotKept, "Hard links that have come back as copies"],
     [progress.ownersNotKept, "Entries that lack their owner or group, because the service does not run as root"],
+    [progress.attributesNotKept, "Entries that lack an ACL, an extended attribute or a special bit"],
     [progress.directoryTimesNotKept, "Directories of other users, which did not get their times"],
   ] as const;
   const found = caveats.filter(([paths]) => paths > 0n);

@@ -5,6 +5,7 @@ import type { MutationResult } from "#gen/common_pb.js";
 import { type AdoptFileRequest, MoveFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError, EntryStaysError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
+import { metadataOf } from "../../model/file-metadata.js";
 import { sameTarget } from "../../model/link.js";
 import { type Intent, isConditional, type Lease, type Source } from "../../model/operation-request.js";
 import { type FilePath, isReserved, problemOfPath } from "../../model/path.js";
@@ -150,7 +151,7 @@ export class AdoptFile {
   private copyOf({ volume }: UnnamedEntry, held: Name): Pick<Source & { from: "copy" }, "check" | "open"> {
     const open = async () => {
       const handle = await volume.openRead(held);
-      return await copiedFrom(handle, async () => ({ ...(await handle.stat()), xattrs: await volume.xattrs(held) }));
+      return await copiedFrom(handle, async () => metadataOf(await handle.stat(), await volume.extended(held)));
     };
     return { check: async () => undefined, open };
   }

@@ -50,7 +50,8 @@ export class Copies {
     const { handle, info } = await this.files.open(path);
     return await copiedFrom(handle, async () => {
       checkCondition({ path, precondition }, info);
-      return { ...(await handle.stat()), xattrs: info.xattrs ?? {} };
+      // The file may have become a revision since `stored` has looked.
+      return info.metadata ?? (await this.revision(path, info.revision)).attributes;
     });
   }
 }

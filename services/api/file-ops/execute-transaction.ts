@@ -14,6 +14,7 @@ import { isConditional } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
+import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { ANSWER_BYTES_MAX, sizeOf } from "../grpc/answer-size.js";
 import type { CallContext } from "../grpc/call.js";
@@ -108,7 +109,9 @@ export class ExecuteTransaction {
     const intents = steps.flatMap((step) => step.intents);
     if (intents.length === 0) refuse("operations", "must contain at least one change");
     const checks = distinct(steps.flatMap((step) => step.checks));
-    const finished = await this.mutations.finish({ intents, checks }, options, context);
+    const finished = await withRecordedParents(this.mutations.files, this.revisions, intents, (all) =>
+      this.mutations.finish({ intents: all, checks }, options, context),
+    );
     // Without a path, since each one has its own item.
     const result = await this.mutations.resultOf(undefined, finished, context);
     const { record } = finished.receipt;

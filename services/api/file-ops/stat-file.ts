@@ -17,7 +17,8 @@ export const statFile =
     const found = await files.stat(canonicalDirectory(path));
     const info = verify ? await files.verified(found) : found;
     if (!info) throw new PathNotFoundError({ path });
-    return { file: toFileInfo(volumeName, { xattrs: found.xattrs, ...info }) };
+    const shown = info.type === "directory" ? await files.attributesOfDirectory(info) : found;
+    return { file: toFileInfo(volumeName, { xattrs: shown?.xattrs, plainMode: shown?.plainMode, ...info }) };
   };
 
 const toResolution = (resolution: Resolution) => ({

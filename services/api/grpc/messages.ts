@@ -8,6 +8,7 @@ import {
 } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
+import { plainModeOf, shownAttributesOf } from "../../model/file-metadata.js";
 import { typeOfContent } from "../../model/link.js";
 import { UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -51,6 +52,7 @@ export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo =>
     linkTarget: info.link ?? NO_BYTES,
     externallyChanged: info.externallyChanged,
     xattrs: info.xattrs ?? {},
+    plainMode: info.plainMode,
     unsteady: info.isUnsteady ?? false,
     hardLinkId: info.hardLinkId ?? "",
     ...info.owner,
@@ -98,6 +100,7 @@ export function toRevision(volume: string, info: RevisionInfo, rights?: Pick<Rig
     sourceRevision: BigInt(made?.sourceRevision ?? 0),
     unsteady: info.content?.isUnsteady ?? false,
     minor: made?.captured?.isMinor ?? false,
+    plainMode: plainModeOf(info.content),
     ...(rights && made && toMoveEnds(made, rights)),
   });
 }
@@ -138,7 +141,7 @@ function changed(volume: string, record: OperationRecord, change: PathChange) {
     etag: content ? etagOf(operation) : "",
     revision: content ? revision : 0,
     operation: content && operation,
-    xattrs: content?.xattrs,
+    ...shownAttributesOf(content),
     isUnsteady: content?.isUnsteady,
     owner: content ? content.owner : change.directoryRights?.owner,
     externallyChanged: false,
@@ -164,6 +167,8 @@ export function toResult(
     replayed: receipt.replayed,
     validatedOnly: record === undefined,
     ownersNotKept: BigInt(receipt.unowned?.size ?? 0),
+    attributesNotKept: BigInt(receipt.stripped?.size ?? 0),
+    modesWidened: BigInt(receipt.modesWidened ?? 0),
     warnings: receipt.warnings?.sentences ?? [],
   });
 }

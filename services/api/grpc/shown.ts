@@ -31,6 +31,7 @@ export function hide({ file, revision }: Made, rights: Rights): void {
   for (const each of [file, revision]) {
     if (!each) continue;
     each.mode = 0;
+    delete each.plainMode;
     if (isKnown) continue;
     each.sha256 = NO_BYTES;
     each.linkTarget = NO_BYTES;

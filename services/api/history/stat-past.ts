@@ -1,4 +1,5 @@
 import type { Point } from "#gen/common_pb.js";
+import { shownAttributesOf } from "../../model/file-metadata.js";
 import type { FilePath } from "../../model/path.js";
 import type { Reader } from "../../past/dependencies.js";
 import { NothingThenError, UnknownThenError } from "../../past/errors.js";
@@ -25,7 +26,9 @@ export const statPast =
     checkVolume(request.volume, volumeName);
     const entry = await entryAt(dependencies, canonicalDirectory(request.path), request.point, context);
     const file = toListed(volumeName, entry);
-    if (entry.file.type === "file") file.xattrs = (await sideOf(past, entry)).xattrs;
+    const shown = entry.file.type === "file" ? shownAttributesOf(await sideOf(past, entry)) : entry.file;
+    file.xattrs = shown.xattrs ?? {};
+    if (shown.plainMode !== undefined) file.plainMode = shown.plainMode;
     return { file, note: entry.note ?? "", pointNote: entry.pointNote };
   };
 

@@ -52,6 +52,7 @@ export function toProgress(view: JobView, rights: Rights, drops: readonly Drop[]
     filesFailed: BigInt(progress.filesFailed),
     filesLeft: BigInt(progress.filesLeft),
     ownersNotKept: BigInt(progress.ownersNotKept ?? 0),
+    attributesNotKept: BigInt(progress.attributesNotKept ?? 0),
     timesNotKept: BigInt(progress.timesNotKept ?? 0),
     filesExtra: BigInt(progress.filesExtra ?? 0),
     extraPaths: progress.extraPaths?.filter((path) => rights.mayRead(path)) ?? [],

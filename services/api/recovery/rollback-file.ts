@@ -2,6 +2,7 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import { logsBeside } from "../../restore/database-logs.js";
+import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
@@ -16,7 +17,10 @@ export const rollbackFile =
     mutations.enter();
     const found = await revisions.find(path, revision);
     const intent = { ...rollbackTo(path, found), mtimeNs: request.keepTimes ? found.mtimeNs : undefined };
-    const result = await mutations.run(intent, options, context);
+    const intents = [{ ...intent, precondition: options.precondition }];
+    const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
+      mutations.runAbout(path, { intents: all }, options, context),
+    );
     const logs = await logsBeside(past.files, path, (log) => context.rights.mayRead(log));
     return { result: { ...result, warnings: [...(result.warnings ?? []), ...logs] } };
   };

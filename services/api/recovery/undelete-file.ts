@@ -3,6 +3,7 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
+import { withRecordedParents } from "../../restore/recorded-parents.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { fromEdit } from "../file-ops/edits.js";
 import { checkPosition } from "../grpc/fields.js";
@@ -27,7 +28,10 @@ export const undeleteFile =
     const intents = [{ ...rollbackTo(path, info), createOnly: true, precondition }];
     // A repeated call finds another newest revision, its own, and must still count as the same request (I5).
     const asked = ["undelete", path, wanted, precondition];
-    return { result: await mutations.runAbout(path, { intents, asked }, options, context) };
+    const result = await withRecordedParents(mutations.files, revisions, intents, (all) =>
+      mutations.runAbout(path, { intents: all, asked }, options, context),
+    );
+    return { result };
   };
 
 async function newestWithContent(history: Revisions, path: FilePath): Promise<RevisionInfo | undefined> {

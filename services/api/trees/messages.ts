@@ -27,6 +27,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       entriesDone: BigInt(entriesDone),
       batchesDone: BigInt(batchesDone),
       ownersNotKept: BigInt(ownersNotKept),
+      attributesNotKept: BigInt(status.progress.attributesNotKept ?? 0),
       // They name entries of the source, or their new paths.
       warnings: rights.mayReadAll(path) ? new Warnings(status.progress.warnings).sentences : [],
     },

@@ -1,5 +1,6 @@
 import type { Work } from "../../history/packs/work.js";
 import type { Content } from "../../model/content.js";
+import { extendedBytesOf } from "../../model/file-metadata.js";
 import type { Loan } from "../../model/loan.js";
 import { bare } from "../../model/record.js";
 import type { Entry } from "../../volume/scan/scanner.js";
@@ -79,7 +80,7 @@ export class Batch {
       const held = content && !lent ? this.blocks.add(content, entry?.bytes as Uint8Array) : undefined;
       if (lent) this.lentBytes += entry?.stat.sizeBytes ?? 0;
       this.otherBytes += (lent?.own?.sizeBytes ?? 0) + RUN_BYTES * (lent?.loan.runs.length ?? 0);
-      for (const value of Object.values(entry?.rights?.xattrs ?? entry?.xattrs ?? {})) this.otherBytes += value.length;
+      this.otherBytes += extendedBytesOf(entry?.rights ?? entry?.extended);
       this.offered.push({ item, content: content && bare(content), held, lent });
     }
   }

@@ -11,7 +11,7 @@ import { Comparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import type { Difference } from "./difference.js";
 import { examined } from "./examined.js";
-import { differenceOf, type Item, typeOfHead } from "./item.js";
+import { differenceOf, type Item, isProven, typeOfHead } from "./item.js";
 import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, Whole } from "./outcome.js";
 import { tripsOf } from "./pairing.js";
 import { freeBytesOf, noRoom } from "./room.js";
@@ -49,6 +49,7 @@ export class Captures {
       await dependencies.archive.refresh();
       await dependencies.history.upgrade(request.signal);
       await dependencies.history.tryExactTrees(request.signal);
+      await comparison.notePeers();
       await tidings.catchUp();
       await this.retryClaims(request.tree);
       const state = new WholeState(dependencies, request);
@@ -117,6 +118,7 @@ export class Captures {
         const stat = walked?.stat;
         // The service has written it. If only its attributes have changed since, they need hardly any room.
         if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
+        if (head?.mayLackXattrs && isProven(head, stat)) continue;
         if (!walked && !typeOfHead(head)) continue;
         entries += 1;
         sizeBytes += PATH_BYTES + (stat?.type === "file" ? stat.sizeBytes : 0);

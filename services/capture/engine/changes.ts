@@ -1,6 +1,7 @@
 /** The change that a capture records for a path. */
-import { NO_ACL } from "../../model/acl.js";
-import { type Content, specialBitsIn } from "../../model/content.js";
+
+import type { Content } from "../../model/content.js";
+import { hasExtendedAttributes, metadataOf, NO_ATTRIBUTES } from "../../model/file-metadata.js";
 import { linkContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
@@ -17,19 +18,15 @@ const TICK_NS = 10_000_000n;
 /** What an entry holds; undefined for a directory. The body of a file has its bytes, if the look has brought them. */
 export function contentOf({ looked, hardLink }: Item): Content | undefined {
   if (looked?.is !== "entry") return undefined;
-  const { stat, xattrs, acl, sha256, bytes, isUnsteady } = looked;
+  const { stat, extended, sha256, bytes, isUnsteady } = looked;
   if (stat.type === "directory") return undefined;
-  const { sizeBytes, mode, owner } = stat;
+  const { sizeBytes, owner } = stat;
   if (!sha256) return linkContent(bytes as Uint8Array, owner);
   const body = bytes ? { inline: bytes } : { object: "" };
   return {
     sha256,
     sizeBytes,
-    mode,
-    ...specialBitsIn(stat),
-    owner,
-    xattrs,
-    acl: acl.length > NO_ACL.length ? acl : NO_ACL,
+    ...metadataOf(stat, hasExtendedAttributes(extended) ? extended : NO_ATTRIBUTES),
     body,
     ...(isUnsteady && { isUnsteady }),
     ...(hardLink !== undefined && { hardLink }),

@@ -2,15 +2,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { hotAmong } from "../../history/coordination/offer.js";
 import { entryOf } from "../../history/heads/entry.js";
 import { claimAt } from "../../history/manifest/tree-claim.js";
-import { sameDirectoryRights } from "../../model/acl.js";
 import { BATCH } from "../../model/batches.js";
-import { sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
-import { eachOf } from "../../model/each.js";
+import { sameBytes } from "../../model/content.js";
+import { allOf, eachOf } from "../../model/each.js";
+import { metadataOf, recordsAllOf, sameDirectoryRights, sameMetadata, sameOwner } from "../../model/file-metadata.js";
 import { hardLinkOf } from "../../model/hard-link.js";
 import { sameTarget } from "../../model/link.js";
 import { onlyPath, type PathChange } from "../../model/record.js";
-import { statMember, touchMember } from "../../storage/journal/members.js";
-import { type Head, ignoreDamage, sameRights } from "../../storage/protocol/heads.js";
+import { hasAnyXattr } from "../../model/xattrs.js";
+import { membersOf, statMember, touchMember } from "../../storage/journal/members.js";
+import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
+import { identityOf } from "../../storage/protocol/incarnation.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Entry, Looked, Scanner, Wanted } from "../../volume/scan/scanner.js";
@@ -42,9 +44,19 @@ export interface Examining {
 /** Decides whether live entries are what their heads have left. */
 export class Comparison {
   readonly scanner: Scanner;
+  /** A replica of version 0.4.0 runs, which drops system attributes from the records that it packs. */
+  private hasOlderPeer = false;
 
   constructor(private readonly dependencies: CaptureDependencies) {
     this.scanner = scannerOf(dependencies.volume);
+  }
+
+  /** Call it before a capture. */
+  async notePeers(): Promise<void> {
+    const { volume, incarnation } = this.dependencies;
+    const peers = (await membersOf(volume)).filter((member) => member !== incarnation.id);
+    const identities = await allOf(peers.map((member) => identityOf(volume, member)));
+    this.hasOlderPeer = identities.some((identity) => identity && !identity.keepsSystemXattrs);
   }
 
   /** Gives each open item its verdict, by the head that it has. That may be out of date by then. */
@@ -86,8 +98,7 @@ export class Comparison {
 
   /** Gives an item its verdict by a later look. */
   async judgeBy(item: Item, looked: Looked, settledNs: bigint, examining: Examining): Promise<void> {
-    if (judge(item, looked, settledNs, this.isExact(examining)) === "open")
-      await this.compare(item, settledNs, examining);
+    if (this.judge(item, looked, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
   }
 
   /** Whether it stores hard links, new times and files that keep changing. */
@@ -100,6 +111,14 @@ export class Comparison {
     const { volume, incarnation } = this.dependencies;
     await touchMember(volume, incarnation.id);
     return ((await statMember(volume, incarnation.id))?.ctimeNs ?? 0n) - TICK_NS[volume.kind];
+  }
+
+  private judge(item: Item, looked: Looked, settledNs: bigint, examining: Examining): Item["verdict"] {
+    const verdict = judge(item, looked, settledNs, this.isExact(examining));
+    // Without a change time in its head, each capture checks that the record still has the attributes.
+    if (this.hasOlderPeer && looked.is === "entry" && hasAnyXattr((looked.rights ?? looked.extended).systemXattrs))
+      item.isSettled = false;
+    return verdict;
   }
 
   /** The paths of large transactions whose publication has failed. */
@@ -150,10 +169,7 @@ export class Comparison {
     const doubtful: Item[] = [];
     for (const [at, item] of open.entries()) {
       const isOldName = !item.walked && looked[at]?.is === "entry" && (await oldNames.has(item.path));
-      if (
-        judge(item, isOldName ? await missing(volume, item.path) : looked[at]!, settledNs, this.isExact(examining)) ===
-        "open"
-      )
+      if (this.judge(item, isOldName ? await missing(volume, item.path) : looked[at]!, settledNs, examining) === "open")
         doubtful.push(item);
     }
     await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
@@ -191,7 +207,7 @@ export class Comparison {
       item.isMinor = isCompared;
       // The same bytes are as steady as they were.
       if (isCompared) item.looked = { ...entry, isUnsteady: head.change.content?.isUnsteady };
-    } else if (isProven(item.head, entry.stat)) item.verdict = "same";
+    } else if (isProven(item.head, entry.stat)) item.verdict = item.head?.mayLackXattrs ? "touched" : "same";
     else if (isCompared) item.verdict = "touched";
     else if (isTrusted(item, examining) || (item.isHot && this.dependencies.heads.hasSeen(head, entry.stat)))
       item.verdict = "same";
@@ -202,8 +218,13 @@ export class Comparison {
     }
   }
 
-  /** Whether a change has the time and the hard links of an entry. A file that has lost its other names needs no revision. */
-  private hasDetailsOf({ content, mtimeNs, captured }: PathChange, { hardLink }: Item, { stat }: Entry): boolean {
+  /**
+   * Whether a change has the time, the hard links and all system attributes of an entry. A file that has lost its other
+   * names needs no revision.
+   */
+  private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: Entry): boolean {
+    const { content, directoryRights, mtimeNs, captured } = change;
+    if (!recordsAllOf(content ?? directoryRights, rights ?? extended)) return false;
     const slackNs = content && !captured && this.dependencies.volume.kind === "network" ? NETWORK_SKEW_NS : 0n;
     if (stat.mtimeNs > mtimeNs + slackNs || stat.mtimeNs < mtimeNs - slackNs) return false;
     return content?.hardLink === undefined ? hardLink === undefined : content.hardLink === stat.inode;
@@ -261,9 +282,9 @@ function judge(item: Item, looked: Looked, settledNs: bigint, isExact: boolean):
 }
 
 function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange, entry: Entry): boolean {
-  const { stat, rights, xattrs, acl, bytes } = entry;
+  const { stat, rights, extended, bytes } = entry;
   if (!content)
     return stat.mode === directoryMode && !!rights && !!directoryRights && sameDirectoryRights(rights, directoryRights);
-  if (!sameRights(content, { ...stat, mode: content.link ? content.mode : stat.mode })) return false;
-  return content.link ? sameTarget(content.link, bytes) : sameXattrs(content.xattrs, xattrs) && sameAcl(content, acl);
+  if (content.link) return sameOwner(content.owner, stat.owner) && sameTarget(content.link, bytes);
+  return sameMetadata(content, metadataOf(stat, extended));
 }

@@ -15,7 +15,7 @@ import type { Walked } from "./walk.js";
  *     open        the head tables do not prove that the live entry is the head
  *     same        it is the head, or the path holds nothing and its head says so
  *     touched     it is the head, by a look at its bytes and attributes. The head tables can learn its present times
- *     differs     it needs a revision. With `isMinor` only for its time or its hard links
+ *     differs     it needs a revision. With `isMinor` only for its time, hard links or unrecorded attributes
  *     left out    it cannot be read
  */
 export type Verdict = "open" | "same" | "touched" | "differs" | "left out";
@@ -68,7 +68,7 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
 
 /** Whether the head tables prove that an entry needs no revision. */
 export const needsNoLook = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
-  isProven(head, stat) && !mayLackDetails(head!, stat!);
+  isProven(head, stat) && !head!.mayLackXattrs && !mayLackDetails(head!, stat!);
 
 export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld", why: string): void {
   item.verdict = "left out";

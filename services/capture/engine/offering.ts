@@ -243,5 +243,5 @@ interface Plan {
 /** The same head, with the attributes by which the next capture knows the entry without reading it. */
 function touched(head: HeadEntry, item: Item): HeadEntry {
   const { inode, mtimeNs } = (item.looked as Entry).stat;
-  return { ...head, inode, mtimeNs, ctimeNs: provingCtimeNs(item) };
+  return { ...head, inode, mtimeNs, ctimeNs: provingCtimeNs(item), mayLackXattrs: undefined };
 }

@@ -43,7 +43,7 @@ export function toRow(entry: HeadEntry): Row {
   value.writeDoubleLE(entry.sizeBytes, 33);
   value.writeBigUInt64LE(entry.inode, 41);
   writeTime(value, entry.mtimeNs, 49);
-  writeTime(value, entry.ctimeNs, 61);
+  writeTime(value, entry.ctimeNs, 61, entry.ctimeNs > 0n && !entry.mayLackXattrs);
   value.writeUInt8(operation.length, 73);
   value.write(operation, FIXED_BYTES, "latin1");
   value.set(sha256, FIXED_BYTES + operation.length);
@@ -56,6 +56,7 @@ export function fromRow({ key, value }: Row): HeadEntry {
   if (!type) throw new RangeError(`a head table has the type ${value[0]}, which this version does not know`);
   const digestAt = FIXED_BYTES + value.readUInt8(73);
   const timeMs = value.readDoubleLE(17);
+  const ctimeNs = readTime(value, 61);
   return {
     path: Buffer.from(key, "latin1").toString() as FilePath,
     type,
@@ -66,20 +67,25 @@ export function fromRow({ key, value }: Row): HeadEntry {
     sizeBytes: value.readDoubleLE(33),
     inode: value.readBigUInt64LE(41),
     mtimeNs: readTime(value, 49),
-    ctimeNs: readTime(value, 61),
+    ctimeNs,
     operation: value.toString("latin1", FIXED_BYTES, digestAt) as OperationId,
     // A copy: a view would keep the whole block in memory.
     sha256: new Uint8Array(value.subarray(digestAt)),
     ...(bits & CHANGING ? { wasChanging: true } : undefined),
     ...(bits & LINKED ? { isLinked: true } : undefined),
     ...(bits & UNSTEADY ? { isUnsteady: true } : undefined),
+    ...(ctimeNs > 0n && value.readInt32LE(69) < 1e9 ? { mayLackXattrs: true } : undefined),
   };
 }
 
-/** File systems hold times that 64 bits of nanoseconds do not. */
-function writeTime(value: Buffer, timeNs: bigint, at: number): void {
-  value.writeBigInt64LE(timeNs / NS, at);
-  value.writeInt32LE(Number(timeNs % NS), at + 8);
+/**
+ * File systems hold times that 64 bits of nanoseconds do not. A marked time has one of its seconds among the
+ * nanoseconds. Version 0.4.0 refuses unknown bits in a row, but reads this as the same time, and writes it unmarked.
+ */
+function writeTime(value: Buffer, timeNs: bigint, at: number, isMarked = false): void {
+  const seconds = timeNs / NS - (isMarked ? 1n : 0n);
+  value.writeBigInt64LE(seconds, at);
+  value.writeInt32LE(Number(timeNs - seconds * NS), at + 8);
 }
 
 const readTime = (value: Buffer, at: number): bigint =>
@@ -103,6 +109,7 @@ export function entryOf(record: OperationRecord): HeadEntry {
     ctimeNs: captured?.ctimeNs ?? 0n,
     operation,
     sha256: content?.sha256 ?? NO_DIGEST,
+    ...(captured?.ctimeNs && !(content ?? change.directoryRights)?.systemXattrs ? { mayLackXattrs: true } : undefined),
     ...(content?.hardLink !== undefined && { isLinked: true }),
     ...(content?.isUnsteady && { isUnsteady: true }),
     ...(content?.isUnsteady && captured && !captured.isMinor && { wasChanging: true }),

@@ -27,13 +27,18 @@ interface Seen extends RevisionId {
 }
 
 /** `named` need not be in the packs any more. It reads the whole store, so its task gives way meanwhile. */
-export async function copiesOf(archive: Archive, named: readonly Omit<Named, "reason">[]): Promise<Copies> {
+export async function copiesOf(
+  archive: Archive,
+  named: readonly Omit<Named, "reason">[],
+  containing: readonly Named[] = [],
+): Promise<Copies> {
   const holders = new Map<string, Seen>();
   for (const { operation, path, revision, digest } of named)
     if (digest) holders.set(keyOf({ path, revision }), { operation, path, revision, digest, isEdit: false });
   // A pass replaces those that the packs still have.
   const given = new Set(holders.values());
   const own = new Set([...given].map(({ digest }) => digest));
+  for (const each of containing) holders.set(keyOf(each), { ...each, isEdit: false });
   let isDoubtful = false;
   const onDamage = (): void => {
     isDoubtful = true;

@@ -19,6 +19,7 @@ import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { Removals } from "../retention/removals.js";
 import { copiesOf } from "./copies.js";
+import { type LaterHolders, laterHoldersOf } from "./later-holders.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
@@ -54,6 +55,9 @@ export interface PurgeSteps {
 
 /** Removes revisions from every file of the store (docs/internals/forgetting.md). It may break off anywhere. */
 export class Purge {
+  /** Set by `survey`. */
+  private later: LaterHolders = { found: [], unsearched: 0 };
+
   constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly run: Maintenance,
@@ -149,6 +153,19 @@ export class Purge {
     const { packs } = this.dependencies.archive;
     return this.run.steadily(async (manifest) => {
       const selection = await this.select(manifest, heads, drawn);
+      // A purge of all revisions names each one that stays.
+      const [only] = this.target.revision > 0 ? selection.named : [];
+      if (only?.digest) {
+        const all = await select(
+          this.dependencies,
+          manifest,
+          { ...this.target, revision: 0 },
+          heads,
+          this.run.throttle,
+          drawn.resize,
+        );
+        this.later = await laterHoldersOf(this.dependencies, only, all.named);
+      }
       let hasLoans = false;
       for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
       // Without a loan, a small content is shared only as a whole, and its digest finds that.
@@ -168,7 +185,7 @@ export class Purge {
   ): Promise<Purged> {
     const { dependencies } = this;
     const { named, hasGaps } = selection;
-    const copies = await copiesOf(dependencies.archive, named);
+    const copies = await copiesOf(dependencies.archive, named, this.later.found);
     const isDoubtful = selection.isDoubtful || copies.isDoubtful;
     const remaining = new Map<string, Remaining>();
     const note = (id: RevisionId, reason: Remaining["reason"], snapshots: readonly string[] = []): void => {
@@ -185,6 +202,10 @@ export class Purge {
     // A client repeats a purge that broke off without telling its caller.
     if (hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
+    if (this.later.unsearched > 0)
+      warnings.push(
+        `Later revisions that were too large or too damaged to be searched for the content: ${this.later.unsearched}. Check them.`,
+      );
     if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
     if (!dependencies.batons.cold.isOn)
       warnings.push("A purge gives this volume format 3. This list lacks the latest changes of other replicas.");

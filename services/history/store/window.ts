@@ -1,5 +1,6 @@
 import { eachOf } from "../../model/each.js";
 import { byText } from "../../model/event-loop.js";
+import { extendedBytesOf } from "../../model/file-metadata.js";
 import type { RevisionId } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
@@ -38,10 +39,6 @@ export async function readWindow(
 }
 
 function attributeBytesOf({ content, external, directoryRights }: PathChange): number {
-  let sizeBytes = 0;
-  for (const each of [content, external?.deleted === false ? external.content : undefined, directoryRights]) {
-    sizeBytes += each?.acl?.length ?? 0;
-    for (const name in each?.xattrs) sizeBytes += name.length + each.xattrs[name]!.length;
-  }
-  return sizeBytes;
+  const found = external?.deleted === false ? external.content : undefined;
+  return extendedBytesOf(content) + extendedBytesOf(found) + extendedBytesOf(directoryRights);
 }

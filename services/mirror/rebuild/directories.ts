@@ -15,8 +15,8 @@ export class Directories {
   /** "unread" until the record is found. Without it, a directory stays closed to other users. */
   private readonly recorded = new Map<FilePath, Recorded | "unread">();
 
-  constructor({ entries }: Plan) {
-    const all = new Set<FilePath>();
+  constructor({ entries, emptied }: Plan) {
+    const all = new Set(emptied.flatMap((path) => [path, ...ancestorsOf(path)]));
     for (const [path, { type }] of entries) {
       if (type === "directory") this.recorded.set(path, "unread");
       if (!all.has(parentOf(path) as FilePath)) for (const above of ancestorsOf(path)) all.add(above);
@@ -58,5 +58,5 @@ function madeIn(
   const { setgid, defaultAcl } = parent;
   const { mode, acl } = permissionsIn(parent, "directory", wanted);
   const owner = { uid: maker.uid, gid: setgid ? parent.owner.gid : maker.gid };
-  return { mode, rights: { owner, setgid, acl, defaultAcl } };
+  return { mode, rights: { owner, setgid, acl, defaultAcl, systemXattrs: undefined } };
 }

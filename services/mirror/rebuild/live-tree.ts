@@ -5,14 +5,15 @@ import { isBorrowed, PackDamagedError, type PackedBody, type Piece } from "../..
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Layouts } from "../../history/store/layouts.js";
-import { hasEntries } from "../../model/acl.js";
-import { type Content, specialBitsIn, UNSTEADY } from "../../model/content.js";
+import { type Content, UNSTEADY } from "../../model/content.js";
 import { allOf, batchesOf } from "../../model/each.js";
+import { metadataOf } from "../../model/file-metadata.js";
 import { storedHardLinkId } from "../../model/hard-link.js";
 import type { FilePath } from "../../model/path.js";
 import type { Filler } from "../../volume/fill/filler.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import type { Attributes } from "../../volume/volume.js";
+import { stepAttributesOf } from "../../volume/xattr-writes.js";
 import { Directories } from "./directories.js";
 import type { Plan } from "./plan.js";
 import type { Progress, RebuildReport } from "./report.js";
@@ -314,14 +315,5 @@ function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   return trips;
 }
 
-function attributesOf({ content, mtimeNs }: PackedFile): Attributes {
-  const { mode, owner, xattrs, acl } = content;
-  return {
-    mode,
-    mtimeNs,
-    owner,
-    ...specialBitsIn(content),
-    ...(Object.keys(xattrs).length > 0 && { xattrs }),
-    ...(acl && hasEntries(acl) && { acl }),
-  };
-}
+const attributesOf = ({ content, mtimeNs }: PackedFile): Attributes =>
+  stepAttributesOf({ ...metadataOf(content, content), mtimeNs });

@@ -12,6 +12,7 @@ import { type SnapshotState, SnapshotStates } from "../../past/snapshot-states.j
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { EmptiedParents } from "./emptied-parents.js";
 import type { RebuildReport } from "./report.js";
 
 const LOOKUPS_PARALLEL = 16;
@@ -29,6 +30,8 @@ export interface Wanted {
 /** Which revision each live path gets. No entry lies below a file or a link. */
 export interface Plan {
   readonly entries: Map<FilePath, Wanted>;
+  /** Directories without a revision that may have no entry. */
+  readonly emptied: readonly FilePath[];
   /** How many paths have another revision in the snapshot than their newest. */
   readonly behindHeads: number;
 }
@@ -50,6 +53,7 @@ export async function planOf(archive: Archive, { tree, snapshot }: Selection, re
   const globs = snapshot && globsOf(snapshot);
   const { manifest } = await archive.manifests.current();
   const doubtful: RevisionId[] = [];
+  const parents = new EmptiedParents(archive);
   for await (const head of headsAround(archive, tree)) {
     const isOfSnapshot = globs !== undefined && (await globs.selects(head.path));
     const packs = isOfSnapshot ? packsOf(manifest, head.operation) : [];
@@ -57,13 +61,14 @@ export async function planOf(archive: Archive, { tree, snapshot }: Selection, re
     const isOlder = packs.length > 0 && packs.every(({ name }) => numberOf(name) < snapshot!.generation);
     if (!isOfSnapshot || isOlder) want(head, isOfSnapshot);
     else doubtful.push({ operation: head.operation, path: head.path, revision: head.revision });
+    if (!snapshot || !isWithin(head.path, snapshot.path)) parents.note(head);
     progress.done += 1;
   }
   const behindHeads = snapshot ? await planDoubtful(archive, snapshot, doubtful, want, report) : 0;
   dropReplaced(entries, report);
   for (const above of ancestorsOf(tree as FilePath))
     if (entries.get(above)?.type !== "directory") entries.delete(above);
-  return { entries, behindHeads };
+  return { entries, emptied: await parents.beside(entries, tree), behindHeads };
 }
 
 /** Returns how many of the paths have another revision in the snapshot than their head. */

@@ -1,6 +1,14 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { FileInfo } from "../../model/file-info.js";
+import {
+  completedBy,
+  type FileMetadata,
+  isWhollyRecorded,
+  metadataOf,
+  shownAttributesOf,
+  shownRightsOf,
+} from "../../model/file-metadata.js";
 import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
@@ -41,6 +49,14 @@ export class Files {
     if (!info) throw new PathNotFoundError({ path });
     if (info.type === "other") throw new PathNotPlainError({ path, what: info.type });
     return info;
+  }
+
+  /** What `stat` leaves out of a directory. Undefined for the root, a mount, and one that has gone. */
+  async attributesOfDirectory({ path, mode }: FileInfo) {
+    const rights = path
+      ? await unless(["EACCES", "ENOENT"], this.volume.rights(path)).catch(ignoreNotPlain)
+      : undefined;
+    return shownRightsOf(mode, rights);
   }
 
   /** Like `stat`, for listings: also describes special files, and returns undefined when nothing is there. */
@@ -163,10 +179,13 @@ export class Files {
     // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
     const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(path)]);
     if (!found || !baton) return undefined;
-    const { stat, xattrs, bytes } = found;
+    const { stat, extended, bytes } = found;
     const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
     if (!head || !this.heads.hasSeen(head, stat)) return undefined;
-    return { info: { ...plainOf(path, stat), ...revisionOf(head), xattrs }, bytes };
+    return {
+      info: { ...plainOf(path, stat), ...revisionOf(head), ...shownAttributesOf(metadataOf(stat, extended)) },
+      bytes,
+    };
   }
 
   /**
@@ -192,8 +211,9 @@ export class Files {
       if (!origin) return { ...directory, path, type, mode, mtimeNs, owner };
       // The attributes are taken from the record: by now the path may hold a later revision with others.
       if (origin.by === "SERVICE") {
-        const { xattrs } = origin.head.change.content ?? {};
-        return { ...plainOf(path, stats), ...revisionOf(origin.head), ...(withXattrs && { xattrs }) };
+        const { content } = origin.head.change;
+        const shown = withXattrs && content && shownAttributesOf(await this.completed(content, live as LiveName));
+        return { ...plainOf(path, stats), ...revisionOf(origin.head), ...shown };
       }
       if (origin.by === "OVERTAKEN" && looks < LOOKS_MAX) continue;
       const info = noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged);
@@ -203,9 +223,15 @@ export class Files {
         if (looks < LOOKS_MAX) continue;
         return undefined;
       }
-      const xattrs = withXattrs && { xattrs: await this.volume.xattrs(live as LiveName) };
-      return { ...info, ...xattrs };
+      if (!withXattrs) return info;
+      const metadata = metadataOf(stats, await this.volume.extended(live as LiveName));
+      return { ...info, metadata, ...shownAttributesOf(metadata) };
     }
+  }
+
+  private async completed(content: FileMetadata, live: LiveName): Promise<FileMetadata> {
+    if (isWhollyRecorded(content)) return content;
+    return completedBy(content, await unless(["EACCES", "ESTALE"], this.volume.extended(live)));
   }
 
   private async lookAt(live: LiveName | undefined, look: (live: LiveName) => Promise<Stat | undefined>) {

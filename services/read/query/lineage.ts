@@ -1,8 +1,9 @@
+import { sameStatFields } from "../../model/file-metadata.js";
 import { typeOfContent } from "../../model/link.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { type Baton, type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
-import { type Head, type Heads, ignoreDamage, isDamage, sameRights } from "../../storage/protocol/heads.js";
+import { type Head, type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
 /** How many changes back a file is searched for that was replaced while a reader looked at it. */
@@ -97,4 +98,4 @@ const isMadeBy = ({ change: { content, inode, mtimeNs } }: Head, stats: Stat): b
   inode === stats.inode &&
   mtimeNs === stats.mtimeNs &&
   content.sizeBytes === stats.sizeBytes &&
-  sameRights(content, stats);
+  sameStatFields(content, stats);

@@ -142,7 +142,7 @@ export class ExportPlan {
     const owner = rights?.owner ?? { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
     const mtimeNs = source.mtimeNs ?? BigInt(Math.floor(this.request.point?.timeMs ?? 0)) * 1_000_000n;
     const mode = source.mode | (rights?.setgid ? 0o2000 : 0) | (rights?.sticky ? 0o1000 : 0);
-    const attributes = { ...rights, owner, mode, mtimeNs, xattrs: {} };
+    const attributes = { ...rights, owner, mode, mtimeNs, xattrs: rights?.xattrs ?? {} };
     return { path, from: "directory", entry: { path, type: "directory", sizeBytes: 0, ...attributes } };
   }
 

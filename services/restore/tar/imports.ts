@@ -79,11 +79,11 @@ export class Imports implements Archives {
     await using spool = await this.open(request);
     for (const at of await spool.positions()) {
       const entry = await spool.entryAt(at);
-      const { target, type, sizeBytes, mode, mtimeNs, sha256 } = entry;
+      const { target, type, sizeBytes, mode, mtimeNs, sha256, isStripped } = entry;
       const content = type === "directory" ? { sizeBytes: 0 } : { sizeBytes, sha256: Buffer.from(sha256, "hex") };
       const link = type === "symlink" && asLink(await bytesOf(spool, entry));
       const hardLinkId = type === "file" ? String(entry.contentAt) : undefined;
-      yield { target, type, mode, mtimeNs: BigInt(mtimeNs), at, hardLinkId, ...content, ...link };
+      yield { target, type, mode, mtimeNs: BigInt(mtimeNs), at, hardLinkId, isStripped, ...content, ...link };
     }
   }
 
@@ -92,7 +92,7 @@ export class Imports implements Archives {
     const entry = await spool.entryAt(at);
     const { owner, ...xattrs } = attributesOf(request, entry);
     const plain = { path, mode: entry.mode, owner, precondition };
-    if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined };
+    if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined, ...xattrs };
     const written = { ...plain, kind: "WRITE" as const, mtimeNs: BigInt(entry.mtimeNs) };
     if (entry.type === "symlink")
       return { ...written, isLink: true, source: { from: "link", target: await bytesOf(spool, entry) } };

@@ -136,7 +136,8 @@ export class Reception {
     const xattrs = Object.entries(entry.xattrs).map(
       ([name, value]) => [name, Buffer.from(value).toString("base64")] as const,
     );
-    return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs };
+    const isStripped = entry.hasOtherRights || entry.hasOtherAttributes || undefined;
+    return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs, isStripped };
   }
 
   /** A hard link shares the content of its file in the spool, by which the job knows it. */

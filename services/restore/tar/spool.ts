@@ -31,6 +31,8 @@ export interface Spooled extends SpooledContent, Pick<TarEntry, "type" | "mode" 
   readonly mtimeNs: string;
   /** Values in base64. */
   readonly xattrs: readonly (readonly [name: string, value: string])[];
+  /** The archive has further attributes, which are left out. */
+  readonly isStripped?: true | undefined;
 }
 
 export class Spool implements AsyncDisposable {

@@ -12,9 +12,12 @@ import {
   paddingOf,
   recordsIn,
   SPARSE_MAP,
+  unpackedModeOf,
   XATTR,
+  xattrNamesIn,
 } from "../../model/pax.js";
 import { spelled } from "../../model/spelling.js";
+import { isForeignAcl } from "../../model/xattrs.js";
 import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";
@@ -59,6 +62,8 @@ export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly linkPath: string;
   /** Whether it has an ACL or capabilities. */
   readonly hasOtherRights: boolean;
+  /** Whether it has special bits, or extended attributes outside of the namespace `user`. */
+  readonly hasOtherAttributes: boolean;
   /** How many bytes of its content are holes, which the archive does not hold. */
   readonly holeBytes: number;
   /** Valid until the next entry is asked for. Throws when the archive ends in it. */
@@ -239,12 +244,17 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
     linkPath: type === "hard link" ? spelledUpToLimit(linkOf(header, records)) : "",
     link: type === "symlink" ? linkOf(header, records) : undefined,
     sizeBytes: hasContent ? number("size", Number.MAX_SAFE_INTEGER) : 0,
-    mode: withoutMask((header.mode ?? invalid("mode")) & 0o777, acl),
+    mode: unpackedModeOf(header.mode ?? invalid("mode"), records),
     owner: { uid: id("uid"), gid: id("gid") },
     mtimeNs: decodeTime(text("mtime") ?? String(Number(header.mtime ?? 0) / 1000)) ?? invalid("time"),
     xattrs: Object.fromEntries(xattrs),
     sha256: digest === undefined ? undefined : Buffer.from(digest, "hex"),
+    hasOtherAttributes:
+      ((header.mode ?? 0) & 0o7000) !== 0 ||
+      records.has("RHT.security.selinux") ||
+      xattrNamesIn(records).some((name) => !name.startsWith("user.")),
     hasOtherRights:
+      xattrNamesIn(records).some(isForeignAcl) ||
       /\b(mask:|(user|group):[^:])/.test(acl) ||
       text(DEFAULT_ACL) !== undefined ||
       [...records.keys()].some((key) => OTHER_RIGHTS.test(key)),
@@ -268,10 +278,4 @@ function shortNameOf({ block }: Header): Uint8Array {
 function linkOf({ block }: Header, records: PaxRecords): Uint8Array {
   const long = records.get("linkpath");
   return long?.length ? long : upToZero(Buffer.from(block?.subarray(LINK_AT, LINK_END) ?? []));
-}
-
-/** With an ACL, the mode's group bits are its mask. Without that ACL, the group must get no more than it had. */
-function withoutMask(mode: number, acl: string): number {
-  const [, letters = "rwx"] = /\bgroup::([rwx-]{3})/.exec(acl) ?? [];
-  return [...letters].reduce((bits, letter, at) => (letter === "-" ? bits & ~(0o40 >> at) : bits), mode);
 }

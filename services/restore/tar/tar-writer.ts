@@ -1,8 +1,10 @@
 import { isUtf8 } from "node:buffer";
 import { Header } from "tar";
 import { hasEntries, textOfAcl } from "../../model/acl.js";
+import type { PartialMetadata } from "../../model/file-metadata.js";
 import {
   ACCESS_ACL,
+  ANY_XATTR,
   BLOCK_BYTES,
   DEFAULT_ACL,
   DIGEST,
@@ -12,6 +14,7 @@ import {
   XATTR,
 } from "../../model/pax.js";
 import { bytesOfSpelling } from "../../model/spelling.js";
+import { NO_XATTRS } from "../../model/xattrs.js";
 import type { TarEntry } from "./entry.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -22,12 +25,10 @@ const HEADER_MS_MAX = (8 ** 11 - 1) * 1000;
 const ZEROS = Buffer.alloc(END_BYTES);
 const TYPES = { file: "File", directory: "Directory", symlink: "SymbolicLink" } as const;
 
-export interface WrittenEntry extends TarEntry {
-  readonly specialBits?: number | undefined;
+export interface WrittenEntry extends TarEntry, Omit<PartialMetadata, keyof TarEntry> {
   /** The path of an earlier entry of which this one is a further name. It has no content then. */
   readonly hardLinkOf?: string | undefined;
   /** In the kernel's form. */
-  readonly acl?: Uint8Array | undefined;
   readonly defaultAcl?: Uint8Array | undefined;
   /** Exactly `sizeBytes` bytes. It may throw after the last one. */
   readonly read?: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
@@ -97,7 +98,7 @@ function blockOf(header: Header): Uint8Array {
 
 /** With one character for each byte. */
 function recordsOf(entry: WrittenEntry): string {
-  const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, acl, defaultAcl } = entry;
+  const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, systemXattrs = NO_XATTRS, acl, defaultAcl } = entry;
   const path = bytesOfSpelling(nameOf(entry));
   const link = linkOf(entry);
   const plain = { mtime: encodeTime(mtimeNs), size, uid: owner.uid, gid: owner.gid };
@@ -112,5 +113,7 @@ function recordsOf(entry: WrittenEntry): string {
   if (acl && hasEntries(acl)) records.push(encodeRecord(ACCESS_ACL, textOfAcl(acl)));
   if (defaultAcl && hasEntries(defaultAcl)) records.push(encodeRecord(DEFAULT_ACL, textOfAcl(defaultAcl)));
   for (const name of Object.keys(xattrs).sort()) records.push(encodeRecord(XATTR + name, xattrs[name] as Uint8Array));
+  for (const name of Object.keys(systemXattrs).sort())
+    records.push(encodeRecord(ANY_XATTR + name, systemXattrs[name]!));
   return records.join("");
 }

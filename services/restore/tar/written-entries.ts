@@ -1,6 +1,8 @@
 /** The entries of an export, without their bytes. */
+
 import assert from "node:assert/strict";
 import type { RevisionInfo } from "../../model/file-info.js";
+import { metadataOf } from "../../model/file-metadata.js";
 import type { FilePath } from "../../model/path.js";
 import type { WrittenEntry } from "./tar-writer.js";
 
@@ -8,8 +10,8 @@ export function storedEntry(info: RevisionInfo): WrittenEntry {
   const { path, content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = info;
   assert(content, "a revision that was selected has a content");
   if (content.link) return linkEntry(path, { ...content, mtimeNs });
-  const { mode, specialBits, owner, sizeBytes, sha256, xattrs, acl } = content;
-  return { path, type: "file", mode, specialBits, owner, mtimeNs, sizeBytes, sha256, xattrs, acl };
+  const { sizeBytes, sha256 } = content;
+  return { path, type: "file", mtimeNs, sizeBytes, sha256, ...metadataOf(content, content) };
 }
 
 export function linkEntry(path: FilePath, of: Pick<WrittenEntry, "link" | "mode" | "owner" | "mtimeNs">): WrittenEntry {

@@ -53,6 +53,8 @@ export interface HeadEntry extends PackedHead {
   readonly firstTimeMs: number;
   /** Nothing of the path can expire before this time. */
   readonly dueMs: number;
+  /** A version up to 0.4.0 has noted `ctimeNs`, which therefore proves nothing about system attributes. */
+  readonly mayLackXattrs?: true | undefined;
   /** Its content has `hardLink`. */
   readonly isLinked?: true | undefined;
   /** As in `Content`. */

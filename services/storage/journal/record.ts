@@ -1,7 +1,7 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
-import { type Content, specialBitsIn } from "../../model/content.js";
+import type { Content } from "../../model/content.js";
 import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -15,6 +15,7 @@ import type {
   ReceiptPart,
 } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
+import { hasAnyXattr, NO_XATTRS, type Xattrs } from "../../model/xattrs.js";
 import type { Mark } from "./position.js";
 import { decodeLoan, encodeLoan } from "./stored-loan.js";
 
@@ -56,6 +57,15 @@ function encodeBody(body: Content["body"]): stored.Content["body"] {
   return "own" in body ? { case: "own", value: body.own } : { case: "object", value: body.object };
 }
 
+const encodeSystemXattrs = (values: Xattrs | undefined): stored.SystemXattrs | undefined =>
+  values && { $typeName: "safefile.storage.v1.SystemXattrs", values };
+
+/** Copies: on some hosts every file has a label, and a view would keep the whole record in memory. */
+function decodeSystemXattrs(found: stored.SystemXattrs | undefined): Xattrs | undefined {
+  if (!found || !hasAnyXattr(found.values)) return found && NO_XATTRS;
+  return Object.fromEntries(Object.entries(found.values).map(([name, value]) => [name, new Uint8Array(value)]));
+}
+
 export function encodeContent(content: Content): stored.Content {
   const { body } = content;
   const sums = "object" in body ? body.sums : undefined;
@@ -64,13 +74,14 @@ export function encodeContent(content: Content): stored.Content {
     sha256: content.sha256,
     sizeBytes: BigInt(content.sizeBytes),
     mode: content.mode,
-    specialBits: content.specialBits ?? 0,
+    specialBits: content.specialBits,
     unsteady: content.isUnsteady ?? false,
     hardLink: content.hardLink ?? 0n,
     uid: content.owner.uid,
     gid: content.owner.gid,
     xattrs: content.xattrs,
     acl: content.acl ?? NO_BYTES,
+    systemXattrs: encodeSystemXattrs(content.systemXattrs),
     linkTarget: content.link ?? NO_BYTES,
     body: encodeBody(body),
     blockBytes: sums?.blockBytes ?? 0,
@@ -99,12 +110,13 @@ function decodeContent(content: stored.Content, of?: () => RevisionId): Content 
     sha256: content.sha256,
     sizeBytes: Number(content.sizeBytes),
     mode: content.mode,
-    ...specialBitsIn(content),
+    specialBits: content.specialBits,
     ...(content.unsteady && { isUnsteady: true }),
     ...(content.hardLink !== 0n && { hardLink: content.hardLink }),
     owner: { uid: content.uid, gid: content.gid },
     xattrs: content.xattrs,
     acl: decodeAcl(content.acl),
+    systemXattrs: decodeSystemXattrs(content.systemXattrs),
     // A copy: a view would keep the whole record in memory.
     ...(content.linkTarget.length > 0 && { link: new Uint8Array(content.linkTarget) }),
     body: decodeBody(content, of),
@@ -190,11 +202,13 @@ const decodeRights = ({
   defaultAcl,
   sticky,
   xattrs,
+  systemXattrs,
 }: stored.DirectoryRights): DirectoryRights => ({
   owner: { uid, gid },
   setgid,
   acl: decodeAcl(acl) ?? NO_ACL,
   defaultAcl: decodeAcl(defaultAcl) ?? NO_ACL,
+  systemXattrs: decodeSystemXattrs(systemXattrs),
   ...(sticky && { sticky }),
   ...(Object.keys(xattrs).length > 0 && { xattrs }),
 });
@@ -206,6 +220,7 @@ const encodeRights = ({
   defaultAcl,
   sticky = false,
   xattrs = {},
+  systemXattrs,
 }: DirectoryRights): stored.DirectoryRights => ({
   $typeName: "safefile.storage.v1.DirectoryRights",
   ...owner,
@@ -214,6 +229,7 @@ const encodeRights = ({
   defaultAcl,
   sticky,
   xattrs,
+  systemXattrs: encodeSystemXattrs(systemXattrs),
 });
 
 export const encodeChange = (change: PathChange): stored.PathChange => ({

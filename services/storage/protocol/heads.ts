@@ -1,6 +1,6 @@
 import { Cache } from "../../memory/cache.js";
-import { type Content, sameAcl, sameBytes, sameSpecialBits, sameXattrs } from "../../model/content.js";
-import { allOf } from "../../model/each.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import { metadataOf, sameMetadata, sameOwner, sameStatFields } from "../../model/file-metadata.js";
 import { sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
@@ -189,7 +189,7 @@ export class Heads {
   hasSeen({ record, change: { path, content } }: Head, stats: Stat): boolean {
     const seen = this.seen.get(path);
     const matches = seen !== undefined && isOf(seen, record.operation, stats) && seen.matches;
-    return matches && stats.sizeBytes === content?.sizeBytes && sameRights(content, stats);
+    return matches && stats.sizeBytes === content?.sizeBytes && sameStatFields(content, stats);
   }
 
   /**
@@ -204,10 +204,11 @@ export class Heads {
     if (content.link)
       return (
         stats?.type === "symlink" &&
-        sameOwner(content, stats) &&
+        sameOwner(content.owner, stats.owner) &&
         sameTarget(await this.volume.readLink(live), content.link)
       );
-    if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameRights(content, stats)) return false;
+    if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameStatFields(content, stats))
+      return false;
     if (this.hasSeen(head, stats) && !(needsProof && this.seen.get(head.change.path)?.isPresumed)) return true;
     // What the service may not read cannot be shown to be the head. So it is not replaced, and is listed all the same.
     return (await unless(["EACCES"], this.hasContentOf(head, content, live, stats, needsProof))) ?? false;
@@ -219,8 +220,7 @@ export class Heads {
     const seen = this.seen.get(path);
     if (seen && isOf(seen, operation, stats) && !seen.matches) return false;
     // Changed extended attributes and ACLs show in the change time only, which no record holds.
-    const [xattrs, acl] = await allOf([this.volume.xattrs(live), this.volume.acl(live)]);
-    if (!sameXattrs(xattrs, content.xattrs) || !sameAcl(content, acl)) return false;
+    if (!sameMetadata(content, metadataOf(stats, await this.volume.extended(live)))) return false;
     const isOther = seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs;
     const isTouched = isOther || (await this.isTouched(head, stats));
     if (isTouched ?? needsProof) {
@@ -272,13 +272,6 @@ export const bridged = ({ record, change }: Head, before: Head | undefined): Ope
 
 const isOf = (seen: Seen, operation: OperationId, { inode, ctimeNs, mtimeNs }: Stat): boolean =>
   seen.operation === operation && seen.inode === inode && seen.ctimeNs === ctimeNs && seen.mtimeNs === mtimeNs;
-
-/** Whether the file has the mode and the owner of `content`. */
-export const sameRights = (content: Pick<Content, "mode" | "specialBits" | "owner">, stats: Stat): boolean =>
-  stats.mode === content.mode && sameSpecialBits(content, stats) && sameOwner(content, stats);
-
-export const sameOwner = ({ owner }: Pick<Content, "owner">, stats: Stat): boolean =>
-  stats.owner.uid === owner.uid && stats.owner.gid === owner.gid;
 
 /** A baton or a record names an operation that no journal holds. */
 export class MissingRecordError extends Error {

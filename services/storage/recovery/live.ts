@@ -1,5 +1,11 @@
-import { sameDirectoryRights } from "../../model/acl.js";
-import { type Content, sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import {
+  type LiveAttributes,
+  metadataOf,
+  sameDirectoryRights,
+  sameMetadata,
+  sameOwner,
+} from "../../model/file-metadata.js";
 import { hasContent, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
@@ -16,7 +22,7 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import { digestOf } from "../objects/store.js";
-import { type Heads, ignoreDamage, sameOwner, sameRights } from "../protocol/heads.js";
+import { type Heads, ignoreDamage } from "../protocol/heads.js";
 import type { PathHistory } from "./history.js";
 
 /** How many revisions from before the checkpoint a live file is compared with. The newest of them was live then. */
@@ -90,13 +96,12 @@ export class Live {
     // It cannot be compared, so it is published again. That fails, too, if its directory is the obstacle.
     if (live === "unreadable") return false;
     if (!live) return leavesNothing(left);
-    const { stat, xattrs, acl, sha256 } = live;
+    const { stat, extended, sha256 } = live;
     if (stat.type === "directory" && left.directoryBefore) return await this.hasRights(path, left, stat);
     if (stat.type === "directory") return left.kind === "MAKE_DIRECTORY" || !(await this.cameBack(path, left));
     if (stat.type === "symlink") return await this.isLink(path, left, stat);
     if (stat.type !== "file") return true;
-    if (!content || content.link || !sameRights(content, stat)) return false;
-    if (!sameXattrs(xattrs, content.xattrs) || !sameAcl(content, acl)) return false;
+    if (!content || content.link || !sameMetadata(content, metadataOf(stat, extended))) return false;
     return sha256 !== undefined && sameBytes(sha256, content.sha256);
   }
 
@@ -122,15 +127,15 @@ export class Live {
   }
 
   private async isLink(path: FilePath, { content }: Left, stat: Stat): Promise<boolean> {
-    if (!content?.link || !sameOwner(content, stat)) return false;
+    if (!content?.link || !sameOwner(content.owner, stat.owner)) return false;
     await using live = await this.volume.locate(path);
     return sameTarget(await this.volume.readLink(live), content.link);
   }
 
-  /** The access ACL of the plain file at `path`, for old records that hold none; undefined if there is no such file. */
-  async aclAt(path: FilePath): Promise<Uint8Array | undefined> {
-    const live = await unless(["ENOENT"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
-    return live?.stat.type === "file" ? live.acl : undefined;
+  /** Those of the plain file at `path`, for old records that lack some; undefined if there is no such file. */
+  async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
+    const live = await unless(["ENOENT", "EACCES"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
+    return live?.stat.type === "file" ? live.extended : undefined;
   }
 
   /** Whether a directory may be one that was gone before the power cut, and is back with it: then it is empty. */

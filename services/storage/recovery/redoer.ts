@@ -1,4 +1,5 @@
 import { type Content, sameBytes } from "../../model/content.js";
+import { completedBy, isWhollyRecorded } from "../../model/file-metadata.js";
 import { isRedo, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
@@ -148,7 +149,8 @@ export class Redoer {
     const { mtimeNs } = change;
     const content = change.content as Content;
     if (content.link) return void (await this.volume.makeLink(staged, content.link, { owner: content.owner, mtimeNs }));
-    const attributes = { ...content, acl: content.acl ?? (await this.live.aclAt(path)), mtimeNs };
+    const live = isWhollyRecorded(content) ? undefined : await this.live.extendedAt(path);
+    const attributes = { ...completedBy(content, live), mtimeNs };
     await using handle = await this.volume.create(staged);
     let position = 0;
     for await (const chunk of "inline" in content.body ? [content.body.inline] : this.store.read(content)) {

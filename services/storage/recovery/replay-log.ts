@@ -1,5 +1,5 @@
-import { hasEntries } from "../../model/acl.js";
 import { eachOf } from "../../model/each.js";
+import { hasExtendedAttributes } from "../../model/file-metadata.js";
 import {
   type IncarnationId,
   isRedo,
@@ -60,8 +60,7 @@ interface Newest {
 function leftBy(change: PathChange): Left | undefined {
   const { kind, captured, content, directoryMode, directoryRights } = change;
   if (change.directoryBefore) return undefined;
-  const acls = [content?.acl, directoryRights?.acl, directoryRights?.defaultAcl];
-  if (Object.keys(content?.xattrs ?? {}).length > 0 || acls.some((acl) => acl && hasEntries(acl))) return undefined;
+  if (hasExtendedAttributes(content ?? directoryRights ?? {})) return undefined;
   const kept = content && { ...bare(content), sha256: new Uint8Array(content.sha256) };
   return { kind, captured, directoryMode, directoryRights, content: kept };
 }

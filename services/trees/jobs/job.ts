@@ -28,6 +28,7 @@ export interface TreeJobStatus extends jobs.JobStatus {
     readonly entriesDone: number;
     readonly batchesDone: number;
     readonly ownersNotKept?: number;
+    readonly attributesNotKept?: number;
     readonly warnings?: StoredWarnings | undefined;
   };
   /** The batch that a runner was about to submit. Its request id tells whether it has committed, `attempt` which one did. */

@@ -40,6 +40,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   private isCommitted = false;
   /** How many entries of that batch lack their owner. */
   private unowned = 0;
+  private stripped = 0;
   private warnings: StoredWarnings | undefined;
 
   constructor(
@@ -136,6 +137,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     });
     this.isCommitted = true;
     this.unowned = finished.receipt.unowned?.size ?? 0;
+    this.stripped = finished.receipt.stripped?.size ?? 0;
     this.warnings = finished.receipt.warnings?.stored;
     assertPublished(finished);
     // The last batch stays pending until the end: a later runner must not walk what others have put there since.
@@ -150,9 +152,10 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
     const entriesDone = progress.entriesDone + (this.isCommitted ? (pending?.entries ?? 0) : 0);
     const batchesDone = progress.batchesDone + Number(this.isCommitted);
     const ownersNotKept = (progress.ownersNotKept ?? 0) + (this.isCommitted ? this.unowned : 0);
+    const attributesNotKept = (progress.attributesNotKept ?? 0) + (this.isCommitted ? this.stripped : 0);
     const warnings = new Warnings(progress.warnings, this.isCommitted ? this.warnings : undefined).stored;
     const entriesTotal = Math.max(progress.entriesTotal, entriesDone);
-    return { entriesDone, batchesDone, ownersNotKept, warnings, entriesTotal };
+    return { entriesDone, batchesDone, ownersNotKept, attributesNotKept, warnings, entriesTotal };
   }
 }
 

@@ -1,17 +1,19 @@
 /** The synchronous calls of a `Filler`. Each names its entry within an open directory, and none follows a link (I12). */
+
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
-import { hasEntries } from "../../model/acl.js";
-import { specialBitsFor } from "../../model/content.js";
+import { allowedForOwner } from "../../model/file-metadata.js";
 import { baseNameOf } from "../../model/path.js";
+import { hasSystemXattr, NO_XATTRS } from "../../model/xattrs.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
-import { ACL } from "../rights.js";
 import { CONTROL } from "../root.js";
 import { packStat } from "../stat.js";
 import { durably, readScratchSync, releaseSync, statOfSync, unlessCode, writeContentSync } from "../sync-calls.js";
 import { timesOf } from "../times.js";
-import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat, USER, type Xattrs } from "../volume.js";
+import { type Attributes, codeOf, DurabilityError, type FileOwner, type Stat } from "../volume.js";
+import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, type XattrWrite } from "../xattr-writes.js";
+import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR, tryXattrsOfSync } from "../xattrs.js";
 import { call, tryCall } from "./at-calls.js";
 import type { Answered, Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
@@ -24,14 +26,13 @@ const AT_EMPTY_PATH = 0x1000;
 const SAME_OWNER = 0xffffffff;
 const S_ISGID = 0o2000;
 const S_ISVTX = 0o1000;
-const GROUP_BITS = 0o070;
 const HOLD = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 const READ_DIRECTORY = constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 
 /** Errors that concern one entry. Any other, such as a full volume, ends the job. */
 const OF_ENTRY = ["ENAMETOOLONG", "EINVAL", "EILSEQ", "EFBIG", "EMLINK", "ENOENT", "ENOTDIR", "ELOOP", "EISDIR"];
 /** Errors of an attribute that the file system does not take. ext4 says ENOSPC for one that is too large. */
-const OF_ATTRIBUTE = ["ENOTSUP", "EOPNOTSUPP", "E2BIG", "ERANGE", "ENOSPC", "EINVAL", "EPERM"];
+const OF_ATTRIBUTE = ["ENOTSUP", "EOPNOTSUPP", "E2BIG", "ERANGE", "ENOSPC", ...NOT_ALLOWED];
 const NO_ATTRIBUTE = ["ENODATA", "ENOTSUP", "EOPNOTSUPP"];
 /** A path that leaves the tree, or enters `.safefile`. The service has never accepted one. */
 const UNSAFE = new RegExp(`(^|/)\\.{0,2}(/|$)|^\\${CONTROL}(/|$)|\\0`);
@@ -187,19 +188,18 @@ class SyncFill {
       releaseSync(held);
     }
     withOpen(call("openat", at, name, READ_DIRECTORY, 0), (fd) => {
-      for (const kind of ["access", "default"]) removeAcl(fd, kind);
+      for (const acl of [ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR]) removeAcl(fd, acl);
     });
   }
 
   private rights(at: number, name: string, { path, mode, rights, mtimeNs }: FillStep & { is: "rights" }): void {
     withOpen(call("openat", at, name, READ_DIRECTORY, 0), (fd) => {
-      this.setXattrs(fd, path, rights.xattrs);
-      if (hasEntries(rights.defaultAcl)) this.set(fd, path, `${ACL}default`, rights.defaultAcl);
-      const bits = this.withAcl(fd, path, mode, rights.acl);
+      const bits = modeAfter(mode, rights.acl, this.setAll(fd, path, earlyWritesOf(rights)));
       if (mtimeNs !== undefined) call("futimens", fd, timesOf(mtimeNs));
       // With another group, the setgid bit would hand on the wrong one.
       const hasGroup = this.give(fd, "", rights.owner);
       fs.fchmodSync(fd, bits | (rights.sticky ? S_ISVTX : 0) | (rights.setgid && hasGroup ? S_ISGID : 0));
+      this.setAll(fd, path, lateWritesOf(rights));
     });
   }
 
@@ -230,7 +230,7 @@ class SyncFill {
         : call("openat", at, name, constants.O_WRONLY | OPEN_PLAIN, 0);
     try {
       withOpen(opened, (fd) => {
-        if (offset === 0 && at === this.root) removeAcl(fd, "access");
+        if (offset === 0 && at === this.root) removeAcl(fd, ACCESS_ACL_XATTR);
         write(fd, bytes, offset);
         if (attributes) this.finish(fd, path, attributes);
       });
@@ -241,26 +241,25 @@ class SyncFill {
   }
 
   private finish(fd: number, path: string, attributes: Attributes): Stat {
-    const { mode, mtimeNs, owner, xattrs, acl } = attributes;
-    this.setXattrs(fd, path, xattrs);
-    const bits = this.withAcl(fd, path, mode, acl);
+    const { mode, mtimeNs, owner, acl } = attributes;
+    const bits = modeAfter(mode, acl, this.setAll(fd, path, earlyWritesOf(attributes)));
     call("futimens", fd, timesOf(mtimeNs));
     const found = statOfSync(fd);
     const isGiven = owner && (found.owner.uid !== owner.uid || found.owner.gid !== owner.gid);
     if (found.mode !== bits) fs.fchmodSync(fd, bits);
     if (isGiven) this.give(fd, "", owner);
+    if (!attributes.specialBits && lateWritesOf(attributes).length === 0)
+      return found.mode !== bits || isGiven ? statOfSync(fd) : found;
     // Last, because a change of the owner clears them.
-    if (attributes.specialBits) fs.fchmodSync(fd, bits | specialBitsFor(attributes, fs.fstatSync(fd)));
-    return found.mode !== bits || isGiven || attributes.specialBits ? statOfSync(fd) : found;
+    const allowed = allowedForOwner(attributes, fs.fstatSync(fd));
+    this.setAll(fd, path, lateWritesOf(allowed));
+    if (allowed.specialBits || statOfSync(fd).mode !== bits) fs.fchmodSync(fd, bits | (allowed.specialBits ?? 0));
+    return statOfSync(fd);
   }
 
-  private setXattrs(fd: number, path: string, xattrs: Xattrs | undefined): void {
-    for (const [name, value] of xattrs ? Object.entries(xattrs) : []) this.set(fd, path, USER + name, value);
-  }
-
-  /** Returns the mode to set. Its group bits are the mask of the ACL, which without the ACL would grant the group too much. */
-  private withAcl(fd: number, path: string, mode: number, acl: Uint8Array | undefined): number {
-    return !acl || !hasEntries(acl) || this.set(fd, path, `${ACL}access`, acl) ? mode : mode & ~GROUP_BITS;
+  /** Returns the names that were refused. */
+  private setAll(fd: number, path: string, writes: readonly XattrWrite[]): string[] {
+    return writes.flatMap(([name, value]) => (this.set(fd, path, name, value) ? [] : name));
   }
 
   private set(fd: number, path: string, name: string, value: Uint8Array): boolean {
@@ -270,6 +269,8 @@ class SyncFill {
     } catch (error) {
       const code = codeOf(error) ?? "";
       if (!OF_ATTRIBUTE.includes(code)) throw error;
+      // A confined process may not set even the label that its files get anyway.
+      if (hasSystemXattr(tryXattrsOfSync(fd)?.extended.systemXattrs ?? NO_XATTRS, name, value)) return true;
       this.filled.problems.push({ path, lacks: "attribute", why: `the file system answers ${code} for ${name}` });
       return false;
     }
@@ -304,8 +305,7 @@ function copy(from: number, to: number, sizeBytes: number): void {
   else writeContentSync(to, readScratchSync(from, sizeBytes));
 }
 
-const removeAcl = (fd: number, kind: string): unknown =>
-  unlessCode(NO_ATTRIBUTE, () => call("fremovexattr", fd, ACL + kind));
+const removeAcl = (fd: number, name: string): unknown => unlessCode(NO_ATTRIBUTE, () => call("fremovexattr", fd, name));
 
 const closeDurably = (fd: number): void => durably(fs.closeSync, fd);
 

@@ -4,9 +4,10 @@
  */
 
 import type { DirectoryRights } from "../../model/acl.js";
+import type { LiveAttributes } from "../../model/file-metadata.js";
 import type { FilePath } from "../../model/path.js";
 import { spelled } from "../../model/spelling.js";
-import { codeOf, type Stat, type Xattrs } from "../volume.js";
+import { codeOf, type Stat } from "../volume.js";
 
 /** How often a file is read that changes meanwhile. */
 export const READS_MAX = 3;
@@ -38,8 +39,7 @@ export function unreadable(error: unknown): Obstacle {
 export interface Entry {
   readonly is: "entry";
   readonly stat: Stat;
-  readonly xattrs: Xattrs;
-  readonly acl: Uint8Array;
+  readonly extended: LiveAttributes;
   /** Those of a directory. */
   readonly rights?: DirectoryRights | undefined;
   /** Of a file that was read. */

@@ -11,9 +11,8 @@
  */
 
 import { createHash, hash } from "node:crypto";
-import { NO_ACL } from "../../model/acl.js";
-import { type Content, specialBitsIn } from "../../model/content.js";
-import { allOf } from "../../model/each.js";
+import type { Content } from "../../model/content.js";
+import { type LiveAttributes, metadataOf, NO_ATTRIBUTES, withoutPrivileges } from "../../model/file-metadata.js";
 import { hardLinkOf } from "../../model/hard-link.js";
 import { linkContent } from "../../model/link.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
@@ -21,7 +20,7 @@ import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
 import { isHollow, sparseReader } from "../sparse-reader.js";
 import { threadVolumes } from "../thread.js";
-import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume, type Xattrs } from "../volume.js";
+import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
 import {
   type Entry,
   hasGrown,
@@ -67,8 +66,8 @@ async function statAnew(volume: Volume, live: LiveName): Promise<Stat | undefine
   return await volume.stat(live);
 }
 
-async function attributesOf(volume: Volume, live: LiveName): Promise<[Xattrs, Uint8Array]> {
-  return (await volume.isBare?.(live)) ? [{}, NO_ACL] : await allOf([volume.xattrs(live), volume.acl(live)]);
+async function attributesOf(volume: Volume, live: LiveName): Promise<LiveAttributes> {
+  return (await volume.isBare?.(live)) ? NO_ATTRIBUTES : await volume.extended(live);
 }
 
 /** A file or link that another program put at a path. */
@@ -99,7 +98,7 @@ export async function readAnyway(
   keeping: Keeping,
 ): Promise<Outside | undefined> {
   for (let read = 1, stat = first; stat; read++, stat = await volume.stat(live)) {
-    const { mode, owner, mtimeNs } = stat;
+    const { owner, mtimeNs } = stat;
     const isLast = read === READS_MAX;
     if (stat.type === "symlink") {
       // A link never changes.
@@ -107,12 +106,16 @@ export async function readAnyway(
       if (target) return { content: linkContent(target, owner), mtimeNs };
       if (!isLast) continue;
     }
-    const [xattrs, acl] = await attributesOf(volume, live);
+    const extended = await attributesOf(volume, live);
     const bytes = (await readSmall(volume, live, stat, keeping)) ?? (await keeping.large(read));
-    const content = { ...bytes, mode, owner, xattrs, acl, ...(keeping.isExact && hardLinkOf(stat)) };
+    const content = { ...bytes, ...metadataOf(stat, extended), ...(keeping.isExact && hardLinkOf(stat)) };
     const after = await statAnew(volume, live);
-    if (isUnchanged(stat, after)) return { content: { ...content, ...specialBitsIn(stat) }, mtimeNs };
-    if (isLast) return { content: keeping.isExact ? { ...content, isUnsteady: true } : content, mtimeNs };
+    if (isUnchanged(stat, after)) return { content, mtimeNs };
+    if (isLast)
+      return {
+        content: withoutPrivileges<Content>(keeping.isExact ? { ...content, isUnsteady: true } : content),
+        mtimeNs,
+      };
     await keeping.discard?.(content);
   }
   return undefined;
@@ -166,7 +169,7 @@ export async function missing(volume: Volume, path: string): Promise<Missing> {
 
 /** Undefined if the entry has changed since `stat`. */
 async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Looked | undefined> {
-  const plain: Entry = { is: "entry", stat, xattrs: {}, acl: NO_ACL };
+  const plain: Entry = { is: "entry", stat, extended: NO_ATTRIBUTES };
   if (stat.type === "other") return { is: "special" };
   if (stat.type === "directory") {
     const rights = await volume.rights(live.path).catch((error: unknown) => inTheWay(volume, live.path, error));
@@ -180,8 +183,8 @@ async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Re
 
 async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Looked | undefined> {
   const { sink, signal, takesUnsteady } = reading;
-  const [xattrs, acl] = await attributesOf(volume, live);
-  const entry: Entry = { is: "entry", stat, xattrs, acl };
+  const extended = await attributesOf(volume, live);
+  const entry: Entry = { is: "entry", stat, extended };
   const isYoung = stat.ctimeNs >= reading.settledNs;
   await using file = await openLive(volume, live, isYoung);
   const opened = await file.stat();
@@ -204,7 +207,13 @@ async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Rea
     isSteady = (await digest(sizeBytes, undefined, mayCount)).sha256.equals(sha256) && (await mayCount());
   if (isSteady) return { ...entry, sha256 };
   return takesUnsteady
-    ? { ...entry, stat: { ...stat, sizeBytes, specialBits: 0 }, sha256, isUnsteady: true }
+    ? {
+        ...entry,
+        stat: { ...stat, sizeBytes, specialBits: 0 },
+        extended: withoutPrivileges(extended),
+        sha256,
+        isUnsteady: true,
+      }
     : undefined;
 }
 

@@ -2,17 +2,17 @@
 
 import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
-import { NO_ACL } from "../../model/acl.js";
+import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
 import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../../model/path.js";
 import { trueMode } from "../lifted-mode.js";
 import { OPEN_DIRECTORY } from "../live-directories.js";
-import { hasXattrsSync, lastError, openBeneathSync, readXattrsSync, STATX_BYTES, statxSync } from "../native.js";
+import { hasXattrsSync, lastError, openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { onDisk } from "../on-disk.js";
-import { ACL, toRights } from "../rights.js";
+import { toRights } from "../rights.js";
 import { statAt } from "../survey.js";
 import { readAtSync, releaseSync } from "../sync-calls.js";
-import { codeOf, type Stat, USER, XATTR_BYTES_MAX } from "../volume.js";
-import { xattrBytes } from "../xattrs.js";
+import { codeOf, type Stat } from "../volume.js";
+import { NONE_FOUND, xattrsOfSync } from "../xattrs.js";
 import {
   type Entry,
   hasGrown,
@@ -166,24 +166,23 @@ const isSnapshots = (directory: number, name: string, { type, device }: Stat): b
 function readLink(directory: number, name: string, stat: Stat): Entry | undefined {
   const bytes = new Uint8Array(fs.readlinkSync(onDisk(`/proc/self/fd/${directory}/${name}`), "buffer"));
   const isSame = isUnchanged(stat, statSync(directory, name));
-  return isSame ? { is: "entry", stat, xattrs: {}, acl: NO_ACL, bytes } : undefined;
+  return isSame ? { is: "entry", stat, extended: NO_ATTRIBUTES, bytes } : undefined;
 }
 
 /** Reads a file or a directory. Undefined if it has changed since `stat`. */
 function readOpen(directory: number, wanted: Wanted, stat: Stat, settledNs: bigint, arena: Arena): Entry | undefined {
   const fd = openUntouchedSync(directory, baseNameOf(wanted.path));
   try {
-    const { xattrs, acls } = attributesOf(fd);
+    const found = hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND;
     if (stat.type === "directory") {
       // Its times change with every entry, and no revision has to follow them.
       const now = fs.fstatSync(fd);
-      const rights = toRights(now, acls, xattrs);
+      const rights = toRights(now, found);
       const isSame =
         statSync(fd, "")?.inode === stat.inode && now.isDirectory() && (trueMode(now.mode) & 0o777) === stat.mode;
-      return isSame ? { is: "entry", stat, xattrs: {}, acl: NO_ACL, rights } : undefined;
+      return isSame ? { is: "entry", stat, extended: NO_ATTRIBUTES, rights } : undefined;
     }
-    const acl = acls.find(([kind]) => kind === "access")?.[1] ?? NO_ACL;
-    const entry: Entry = { is: "entry", stat, xattrs: Object.fromEntries(xattrs), acl };
+    const entry: Entry = { is: "entry", stat, extended: found.extended };
     if (!isWanted(wanted, stat.sizeBytes)) return entry;
     const isKept = stat.sizeBytes <= wanted.bytesMax;
     const into = isKept ? arena.take(stat.sizeBytes) : undefined;
@@ -215,18 +214,4 @@ function digestOf(fd: number, sizeBytes: number, into = piece.subarray(0, sizeBy
     digest?.update(bytes);
   }
   return digest?.digest("binary") ?? hash("sha256", into, "binary");
-}
-
-function attributesOf(fd: number) {
-  if (!hasXattrsSync(fd)) return { xattrs: [], acls: [] };
-  const read = (prefix: string) => {
-    const found = readXattrsSync(fd, prefix, XATTR_BYTES_MAX);
-    if (found) return found;
-    const error = lastError("getxattr");
-    if (codeOf(error) === "ENOTSUP" || codeOf(error) === "EOPNOTSUPP") return [];
-    throw error;
-  };
-  const xattrs = read(USER);
-  if (xattrBytes(xattrs) > XATTR_BYTES_MAX) throw Object.assign(new Error("too many attributes"), { code: "ERANGE" });
-  return { xattrs, acls: read(ACL) };
 }

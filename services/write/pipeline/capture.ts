@@ -1,6 +1,6 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { sameSpecialBits, specialBitsIn } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
+import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/file-metadata.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
@@ -47,8 +47,8 @@ async function adopt(
   before: Stat,
   { operation, part }: { operation: OperationId; part: number },
 ): Promise<Outside | undefined> {
-  const { mode, owner, sizeBytes, mtimeNs } = before;
-  const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+  const { sizeBytes, mtimeNs } = before;
+  const metadata = metadataOf(before, await volume.extended(live));
   const object = await unless(["EPERM"], store.adopt(operation, `${part}x0`, live));
   if (!object) return undefined;
   try {
@@ -60,8 +60,10 @@ async function adopt(
       const what = "The volume has no free space for a copy of this file, and another program is writing to it.";
       throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
-    const special = sameSpecialBits(before, after) ? specialBitsIn(before) : undefined;
-    return { content: { sha256, sizeBytes, mode, ...special, owner, xattrs, acl, body: { object } }, mtimeNs };
+    // A write that keeps size and time still clears the privileges of a file.
+    const isSame = sameMetadata(metadata, metadataOf(after, await volume.extended(live)));
+    const attributes = isSame ? metadata : withoutPrivileges(metadata);
+    return { content: { sha256, sizeBytes, ...attributes, body: { object } }, mtimeNs };
   } catch (error) {
     await store.remove(object);
     throw error;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { AlreadyExistsError, LimitExceededError, PathNotPlainError } from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
+import { widensMode } from "../../model/file-metadata.js";
 import { withMoveEnds } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
 import { isCreateOnly, isGuarded } from "../../model/operation-request.js";
@@ -12,6 +13,7 @@ import { deniedAt } from "../../volume/denied.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
+import { replacedFile } from "./given.js";
 import { recordsOf } from "./group-records.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -72,9 +74,8 @@ export class Commit {
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    const unowned = base.paths.filter((_, part) => (verified.files[part] ?? verified.directories[part])?.isUnowned);
-    const paths = unowned.length > 0 && { unowned: new Set(unowned.map(({ intent }) => intent.path)) };
-    return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...paths };
+    const caveats = caveatsOf(base, verified);
+    return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...caveats };
   }
 
   /**
@@ -160,4 +161,23 @@ export class Commit {
       traceId: operation.traceId,
     };
   }
+}
+
+/** The fields of a receipt that tell what has become of attributes. Most receipts have none. */
+function caveatsOf({ paths }: Base, { files, directories }: Verified): Partial<Receipt> {
+  const pathsThat = (flag: "isUnowned" | "isStripped") =>
+    paths.flatMap(({ intent }, part) => ((files[part] ?? directories[part])?.[flag] ? intent.path : []));
+  const unowned = pathsThat("isUnowned");
+  const stripped = pathsThat("isStripped");
+  const modesWidened = files.filter(
+    (file) =>
+      file?.base.intent.kind === "WRITE" &&
+      !file.content.link &&
+      widensMode(replacedFile(file.base)?.mode, file.content.mode),
+  ).length;
+  return {
+    ...(unowned.length > 0 && { unowned: new Set(unowned) }),
+    ...(stripped.length > 0 && { stripped: new Set(stripped) }),
+    ...(modesWidened > 0 && { modesWidened }),
+  };
 }

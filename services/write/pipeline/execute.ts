@@ -1,6 +1,7 @@
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
-import { type Content, sameBytes, specialBitsIn, unsteadyIn } from "../../model/content.js";
+import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
+import { lacksAttributes, modeUnder } from "../../model/file-metadata.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";
@@ -22,6 +23,7 @@ import { FilePermissions, isUnowned, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 import { stageHardLink } from "./staged-hard-link.js";
 import { stageLink } from "./staged-link.js";
+import { stagedMetadataOf } from "./staged-metadata.js";
 
 /** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
 const PARALLEL = 16;
@@ -117,7 +119,10 @@ export class Execute {
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
     const given = await this.volume.setRights(name, mode, { ...rights, owner });
-    return { mode, before, rights: given, isUnowned: isUnowned(owner, given.owner) };
+    const made = { mode: modeUnder(mode, rights.acl, given.acl), before, isUnowned: isUnowned(owner, given.owner) };
+    // A directory that stays keeps the system attributes that the service may not set.
+    if (before) return { ...made, rights: { ...given, systemXattrs: rights.systemXattrs } };
+    return { ...made, rights: given, isStripped: lacksAttributes(given, rights) };
   }
 
   private async fill(
@@ -162,8 +167,8 @@ export class Execute {
     const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const rights = await this.rights.attributesOf(intent, attributes, modeWanted, look?.inheritsNothing);
-    const { mode, acl, xattrs } = rights;
+    const rights = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
+    const { mode } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await prefill.fill(held, wanted));
     // The store copies the staged file by its name, so a mode that shuts out its owner has to wait for that.
@@ -179,24 +184,22 @@ export class Execute {
       ? { body: written.body, inspected: filled }
       : await this.keep(locked, handle, part, bases.length, sizeBytes);
     const body = borrowing && "object" in kept ? { ...kept, loan: borrowing.loan } : kept;
-    if (isShut) await handle.setAttributes({ ...wanted, xattrs: {}, acl: undefined }).then(() => handle.sync());
+    if (isShut) await handle.setAttributes({ ...wanted, xattrs: {} }).then(() => handle.sync());
     const inspected = isShut ? readBack && { ...readBack, stat: await handle.stat() } : readBack;
     const stats = inspected?.stat ?? (await handle.stat());
     const hardLink = this.store.allows("exactTrees") ? intent.hardLink : undefined;
+    const name = this.volume.control(locked.attempt.nameAt(part));
+    const { metadata, isStripped } = await stagedMetadataOf(this.volume, name, stats, rights);
     const content: Content = {
       sha256,
       sizeBytes,
-      mode,
-      ...specialBitsIn(stats),
-      owner: stats.owner,
-      acl,
-      xattrs,
+      ...metadata,
       body,
       ...unsteadyIn(attributes, sha256),
       ...(hardLink && !hardLink.of && { hardLink: stats.inode }),
     };
     const made = { inode: stats.inode, mtimeNs: stats.mtimeNs, isUnowned: isUnowned(wanted.owner, stats.owner) };
-    const staged = { base, live, handle, content, prefixes, inspected, ...made };
+    const staged = { base, live, handle, content, prefixes, inspected, isStripped, ...made };
     if (!hardLink?.of) return staged;
     return await stageHardLink(this.volume, locked, part, staged, { of: hardLink.of, owner: wanted.owner });
   }

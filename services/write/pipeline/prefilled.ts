@@ -1,19 +1,16 @@
 import { type Content, sameBytes } from "../../model/content.js";
+import { hasOnlyModeAndOwner, sameOwner } from "../../model/file-metadata.js";
 import { laneCounts } from "../../storage/protocol/lane/counts.js";
 import type { Prefill } from "../../storage/protocol/lane/jobs.js";
 import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
-import { isPlain } from "./prefills.js";
 import { own } from "./rights.js";
-
-const sameOwner = (left: Attributes["owner"], right: Attributes["owner"]): boolean =>
-  left?.uid === right?.uid && left?.gid === right?.gid;
 
 /** Whether the file with `stat`, which was filled with `prefill`, holds `bytes` with the attributes `wanted`. */
 const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wanted: Attributes): boolean =>
   prefill.mode === wanted.mode &&
   prefill.mtimeNs === wanted.mtimeNs &&
   (sameOwner(prefill.owner, wanted.owner) || sameOwner(stat.owner, wanted.owner)) &&
-  isPlain(wanted) &&
+  hasOnlyModeAndOwner(wanted) &&
   (prefill.bytes === bytes || sameBytes(prefill.bytes, bytes));
 
 /** A staged file into which the stage `prepare` may have written a prefill, or a part of one. */

@@ -1,21 +1,14 @@
-import { hasEntries } from "../../model/acl.js";
 import type { Content } from "../../model/content.js";
+import { hasOnlyModeAndOwner } from "../../model/file-metadata.js";
 import type { Intent } from "../../model/operation-request.js";
 import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
 import { LANE_BYTES_MAX, LANE_PATHS_MAX, type Prefill } from "../../storage/protocol/lane/jobs.js";
-import type { Attributes, Volume } from "../../volume/volume.js";
+import type { Volume } from "../../volume/volume.js";
 
 const NOTHING = new Uint8Array();
-
-export const isPlain = ({
-  acl,
-  xattrs = {},
-  specialBits,
-}: Pick<Attributes, "acl" | "xattrs" | "specialBits">): boolean =>
-  !specialBits && !(acl && hasEntries(acl)) && Object.keys(xattrs).length === 0;
 
 const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
   content ? ("inline" in content.body ? content.body.inline : undefined) : NOTHING;
@@ -63,7 +56,7 @@ export class Prefills {
       const before = source.from === "append" ? bytesOf(like) : NOTHING;
       bytes = before && (before.length === 0 ? source.bytes : Buffer.concat([before, source.bytes]));
     }
-    if (!bytes || bytes.length > bytesMax || (like && !isPlain(like))) return undefined;
+    if (!bytes || bytes.length > bytesMax || (like && !hasOnlyModeAndOwner(like))) return undefined;
     return { bytes, mode: mode ?? like?.mode ?? LIKELY_MODE, owner: owner ?? like?.owner, mtimeNs: mtimeNs ?? nowNs };
   }
 }

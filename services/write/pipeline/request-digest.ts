@@ -7,7 +7,7 @@ import type { Check, Intent, Precondition, Source } from "../../model/operation-
  */
 export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
   const looked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
-  const essence = asked ?? [...intents.map(essenceOf), ...looked];
+  const essence = asked ?? [...intents.filter(({ isParent }) => !isParent).map(essenceOf), ...looked];
   return hash("sha256", JSON.stringify(essence), "buffer");
 }
 

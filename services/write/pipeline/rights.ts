@@ -1,22 +1,33 @@
 import { PathNotFoundError } from "../../errors/index.js";
-import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode } from "../../model/acl.js";
-import { type Content, specialBitsIn } from "../../model/content.js";
-import type { Copied, Intent } from "../../model/operation-request.js";
+import { type DirectoryRights, NO_ACL, permissionsIn, withMode } from "../../model/acl.js";
+import {
+  completedBy,
+  type FileMetadata,
+  hasOnlyModeAndOwner,
+  isWhollyRecorded,
+  type LiveAttributes,
+  lacksAttributes,
+  sameOwner,
+  withoutPrivileges,
+} from "../../model/file-metadata.js";
+import type { Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
-import { type FileOwner, unless, type Volume } from "../../volume/volume.js";
+import { isLabel, isPrivilege, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
+import { type Attributes, type FileOwner, ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
-/** Owner, permission bits and ACL of a file. */
-export interface FileRights extends Permissions {
+/** The attributes that a new file is to get. */
+export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs"> {
   /** Undefined for the user and the group that the service runs as. */
   readonly owner: FileOwner | undefined;
-  readonly specialBits?: number | undefined;
+  /** Its source has privileges that it must not get. */
+  readonly isStripped: boolean;
 }
 
-type Placed = Pick<Intent, "path" | "kind" | "source" | "owner">;
+type Placed = Pick<Intent, "path" | "kind" | "source" | "owner" | "xattrs">;
 
 /**
- * Whether the new file is one that its path has held, or is moved here. Only such a file keeps its setuid, setgid and
- * sticky bits: no caller gets them on bytes or for an owner of its choice. A copy loses them, as with cp(1).
+ * Whether the new file is one that its path has held, or is moved here. Only such a file keeps its special bits and
+ * capabilities: no caller gets them on bytes or for an owner of its choice. A copy loses them, as with cp(1).
  */
 const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
   owner === undefined &&
@@ -28,13 +39,14 @@ const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
 
 /** Whether the kernel has refused the owner or the group that an entry was to get. */
 export const isUnowned = (wanted: FileOwner | undefined, given: FileOwner): boolean =>
-  wanted !== undefined && (wanted.uid !== given.uid || wanted.gid !== given.gid);
+  wanted !== undefined && !sameOwner(wanted, given);
 
 /** Permission bits and rights of a new directory. */
 export interface NewDirectory {
   readonly mode: number;
   readonly rights: DirectoryRights;
   readonly isUnowned?: boolean;
+  readonly isStripped?: boolean;
   /** Those that the directory has now, if it exists and is changed in place. */
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
@@ -55,46 +67,64 @@ export class FilePermissions {
    */
   async ofFile(
     intent: Placed,
-    source: Pick<Content, "mode" | "specialBits" | "owner" | "acl"> | undefined,
+    source: FileMetadata | undefined,
     mode: number | undefined,
     inheritsNothing = false,
   ): Promise<FileRights> {
-    const { path, source: from } = intent;
     const bits = mode ?? source?.mode;
+    const known = source && (await this.completed(intent, source));
     // Other permission bits could let everybody run the program, or write into it.
-    const special = source && bits === source.mode && isSameFile(intent) ? specialBitsIn(source) : undefined;
-    // Old records do not contain the ACL, so it is read from the file itself.
-    const acl = source && (source.acl ?? (await this.aclAt(from && "path" in from ? from.path : path)));
-    if (source && bits !== undefined && acl)
-      return { owner: source.owner, mode: bits, acl: withMode(acl, bits), ...special };
-    if (inheritsNothing) return { owner: source?.owner, ...permissionsIn({ defaultAcl: NO_ACL }, "file", bits) };
-    const parent = await this.inheritedAt(path);
-    const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
-    return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };
-  }
-
-  /** As `ofFile`, with the owner and the extended attributes that the request sets. */
-  async attributesOf(
-    intent: Placed & Pick<Intent, "xattrs">,
-    source: Copied["attributes"],
-    mode: number | undefined,
-    inheritsNothing = false,
-  ): Promise<FileRights & Pick<Content, "xattrs">> {
-    const rights = await this.ofFile(intent, source, mode, inheritsNothing);
+    const kept = known && (bits === known.mode && isSameFile(intent) ? known : withoutPrivileges(known));
+    const placed =
+      kept?.acl && bits !== undefined
+        ? { owner: kept.owner, mode: bits, acl: withMode(kept.acl, bits) }
+        : await this.inheritedBy(intent.path, bits, inheritsNothing);
     const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
-    return { ...rights, owner: intent.owner ?? rights.owner, xattrs };
+    return {
+      mode: placed.mode,
+      specialBits: kept?.specialBits ?? 0,
+      owner: intent.owner ?? kept?.owner ?? placed.owner,
+      xattrs,
+      acl: placed.acl,
+      systemXattrs: kept?.systemXattrs ?? NO_XATTRS,
+      // The entry of an archive is written also where its attributes do not fit.
+      demandsXattrs: intent.xattrs !== undefined && intent.kind !== "WRITE",
+      isStripped: !!known && !!kept && !hasOnlyModeAndOwner(known) && lacksAttributes(kept, known),
+    };
+  }
+
+  /** `source` with what its record lacks, which is read from the file itself. */
+  private async completed({ path, source: from }: Placed, source: FileMetadata): Promise<FileMetadata> {
+    const isOfLive = from?.from !== "revision" && from?.from !== "copy";
+    // A file is still its revision when only the level of its label has changed. The new level must stay.
+    const mayBeRelabelled = isOfLive && Object.keys(source.systemXattrs ?? NO_XATTRS).some(isLabel);
+    if (isWhollyRecorded(source) && !mayBeRelabelled) return source;
+    const live = await this.extendedAt(from && "path" in from ? from.path : path);
+    const completed = completedBy(source, live);
+    if (!isOfLive || !live) return completed;
+    const privileges = xattrsWithout(source.systemXattrs ?? live.systemXattrs, (name) => !isPrivilege(name));
+    return { ...completed, systemXattrs: { ...xattrsWithout(live.systemXattrs, isPrivilege), ...privileges } };
+  }
+
+  private async inheritedBy(path: FilePath, mode: number | undefined, inheritsNothing: boolean) {
+    if (inheritsNothing) return { owner: undefined, ...permissionsIn({ defaultAcl: NO_ACL }, "file", mode) };
+    const parent = await this.inheritedAt(path);
+    const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
+    return { owner, ...permissionsIn(parent, "file", mode) };
   }
 
   /** Rights of a directory: the given ones, those of `like`, which is being moved here, or else inherited ones. */
-  async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights">): Promise<NewDirectory> {
+  async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights" | "xattrs">): Promise<NewDirectory> {
     const { path, mode, like } = intent;
     const moved = intent.rights ?? (like && (await this.volume.rights(like)));
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
     const made = permissionsIn({ defaultAcl }, "directory", mode);
     const rights = { owner: setgid ? { ...own(), gid: owner.gid } : own(), setgid, acl: made.acl, defaultAcl };
-    return { mode: made.mode, rights };
+    const systemXattrs = this.volume.assignsXattrs ? undefined : NO_XATTRS;
+    const xattrs = intent.xattrs && { xattrs: intent.xattrs.set };
+    return { mode: made.mode, rights: { ...rights, systemXattrs, ...xattrs } };
   }
 
   /** What an existing directory has. Throws if the service may not change that: after the commit it would be too late. */
@@ -111,9 +141,10 @@ export class FilePermissions {
     return (await this.volume.rights(parent)) ?? this.inheritedAt(parent);
   }
 
-  /** The access ACL of the live file; undefined when there is none. */
-  private async aclAt(path: FilePath): Promise<Uint8Array | undefined> {
-    await using live = await unless(["ENOENT"], this.volume.locate(path));
-    return live && (await this.volume.stat(live)) ? await this.volume.acl(live) : undefined;
+  /** Those of the live file; undefined when there is none, or the service may not read it. */
+  private async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
+    const found = await unless(["ENOENT", "ENOTDIR", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
+    await using live = found?.live;
+    return live && found?.stat?.type === "file" ? await unless(["EACCES"], this.volume.extended(live)) : undefined;
   }
 }

@@ -1,4 +1,5 @@
-import { sameAcl, sameBytes, sameSpecialBits, sameXattrs } from "../../model/content.js";
+import { sameBytes } from "../../model/content.js";
+import { metadataOf, sameMetadata } from "../../model/file-metadata.js";
 import type { FilePath } from "../../model/path.js";
 import { linkLeaf } from "../../storage/protocol/names.js";
 import { codeOf, type FileOwner, type Name, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
@@ -53,10 +54,7 @@ async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: Staged
   const isAlike =
     stat.sizeBytes === content.sizeBytes &&
     sameBytes(sha256, content.sha256) &&
-    stat.mode === content.mode &&
-    sameSpecialBits(stat, content) &&
     !(isUnowned(content.owner, stat.owner) && isUnowned(owner ?? content.owner, stat.owner)) &&
-    sameXattrs(await volume.xattrs(trial), content.xattrs) &&
-    sameAcl(content, await volume.acl(trial));
+    sameMetadata(content, metadataOf(stat, await volume.extended(trial)), "owner");
   return isAlike ? inspected : undefined;
 }

@@ -21,6 +21,8 @@ export interface StagedFile {
   readonly prefixes?: readonly Uint8Array[] | undefined;
   /** It could not get the owner or the group that it should have. */
   readonly isUnowned: boolean;
+  /** It lacks another attribute of its source. */
+  readonly isStripped?: boolean;
   readonly inode: bigint;
   readonly mtimeNs: bigint;
   /** What was read back after the last write; undefined if the stage `verify` has to read it. */

@@ -34,8 +34,7 @@ test("on a network volume, a capture asks for no directory once for each of its 
   const tamper: Tamper = {
     locate: (real, path) => counted(real.locate(path)),
     refresh: (real, path) => counted(real.refresh(path)),
-    xattrs: (real, name) => counted(real.xattrs(name)),
-    acl: (real, name) => counted(real.acl(name)),
+    extended: (real, name) => counted(real.extended(name)),
     find(real, path) {
       underWayMax = Math.max(underWayMax, ++underWay);
       return real.find(path).finally(() => (underWay -= 1));

@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import { lstat, readFile, readlink } from "node:fs/promises";
 import path from "node:path";
-import { readXattrs } from "../../../services/volume/native.js";
 import { onDisk, spelledNames } from "../../../services/volume/on-disk.js";
+import { readXattrs } from "../../support/rights.js";
 
 /** All that a rebuild promises of each live entry, by path. The times of directories are left out. */
 export async function liveTreeOf(root: string, below = ""): Promise<Record<string, string>> {
@@ -12,7 +12,7 @@ export async function liveTreeOf(root: string, below = ""): Promise<Record<strin
     if (relative === ".safefile") continue;
     const at = path.join(root, relative);
     const stats = await lstat(onDisk(at), { bigint: true });
-    const all = [...(await readXattrs(at, "user.", 65_536)), ...(await readXattrs(at, "system.", 65_536))];
+    const all = [...(await readXattrs(at, "user.")), ...(await readXattrs(at, "system."))];
     const xattrs = all.map(([key, value]) => `${key}=${Buffer.from(value).toString("hex")}`);
     const rights = [stats.mode.toString(8), `${stats.uid}:${stats.gid}`, ...xattrs.sort()].join(" ");
     if (stats.isDirectory()) Object.assign(found, { [relative]: rights }, await liveTreeOf(root, relative));

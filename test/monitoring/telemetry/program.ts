@@ -44,6 +44,9 @@ const content = {
   sizeBytes: bytes.length,
   mode: 0o644,
   owner: { uid: 0, gid: 0 },
+  specialBits: 0,
+  acl: undefined,
+  systemXattrs: undefined,
   xattrs: {},
   body: { inline: bytes },
 };

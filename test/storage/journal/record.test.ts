@@ -23,6 +23,8 @@ const CONTENT: Content = {
   sizeBytes: 3,
   mode: 0o640,
   owner: { uid: 1, gid: 2 },
+  specialBits: 0,
+  systemXattrs: { "security.NTACL": new Uint8Array([4, 0]) },
   xattrs: { "user.a": new Uint8Array([1]) },
   acl: new Uint8Array([2, 0, 0, 0]),
   body: { inline: new Uint8Array([1, 2, 3]) },
@@ -53,6 +55,7 @@ const recordOf = (content: Content | undefined, external: ExternalChange | undef
       directoryRights: {
         owner: { uid: 4_294_967_295, gid: 7 },
         setgid: true,
+        systemXattrs: undefined,
         acl: NO_ACL,
         defaultAcl: new Uint8Array(12).fill(2),
       },

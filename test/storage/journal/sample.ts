@@ -9,6 +9,9 @@ export const sampleContent = (sizeBytes: number): Content => ({
   sizeBytes,
   mode: 0o644,
   owner: { uid: 1, gid: 1 },
+  specialBits: 0,
+  acl: undefined,
+  systemXattrs: undefined,
   xattrs: {},
   body: { inline: new Uint8Array(sizeBytes) },
 });

@@ -129,6 +129,9 @@ async function write(
             sizeBytes: operation.length,
             mode: 0o644,
             owner: { uid: 0, gid: 0 },
+            specialBits: 0,
+            acl: undefined,
+            systemXattrs: undefined,
             xattrs: {},
             body: { inline: new Uint8Array() },
           };

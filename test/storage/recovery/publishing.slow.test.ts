@@ -22,7 +22,7 @@ test("I1: files lost in a power cut come back whole, whatever their size, with t
   for (const bytes of contents) assert(bytes.equals(await readFile(path.join(root, `${bytes.length}`))));
   const { live } = await next.volume.find("tagged" as never);
   await using tagged = live;
-  assert.deepEqual({ ...(await next.volume.xattrs(tagged)) }, set);
+  assert.deepEqual({ ...(await next.volume.extended(tagged)).xattrs }, set);
 });
 
 test("I7: a staged file that another replayer has taken away is staged again", async (t) => {

@@ -91,7 +91,7 @@ test("I1: a file with the right content and the wrong attributes is repaired", a
   assert.deepEqual(await next.replay.runIfNeeded(), { paths: 2, republished: 2, leftOut: 0 });
   assert.notEqual(await typeAt(root, "mode"), "777");
   await using live = await next.volume.locate("xattrs" as FilePath);
-  assert.deepEqual(await next.volume.xattrs(live), content.xattrs);
+  assert.deepEqual((await next.volume.extended(live)).xattrs, content.xattrs);
 });
 
 test("a file put into a directory while a replay removes it is kept under found/", async (t) => {

@@ -180,7 +180,7 @@ test("the records of a restore, a delete and other kinds of changes", async () =
     }),
   );
   assert.deepEqual([restored?.sourceRevision, restored?.backupRevision, restored?.directoryMode], [2, 0, 0]);
-  const rights = { owner: { uid: 1, gid: 2 }, setgid: true, acl: NO_ACL, defaultAcl: NO_ACL };
+  const rights = { owner: { uid: 1, gid: 2 }, setgid: true, acl: NO_ACL, defaultAcl: NO_ACL, systemXattrs: {} };
   const toMake = baseOf({ intent: intentOf({ kind: "MAKE_DIRECTORY" }) });
   const made = (await start(toMake, undefined, { mode: 0o700, rights }).run()).record?.changes[0];
   assert.deepEqual(

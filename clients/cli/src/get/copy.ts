@@ -62,11 +62,15 @@ export class Copy {
     this.#directories = [{ path: options.from, into: options.root, mtimeNs: options.rootMtimeNs }];
   }
 
+  needs({ path, type }: Entry): boolean {
+    const relative = this.#relativeOf(path);
+    return !this.#done.has(path) && !this.options.isExcluded(relative, type === "directory");
+  }
+
   /** Deals with an entry below the tree. Returns a file whose content is needed. */
   async take<Of extends Entry>(found: Of): Promise<Placed<Of> | undefined> {
     const { type } = found;
-    const relative = this.#relativeOf(found.path);
-    if (this.#done.has(found.path) || this.options.isExcluded(relative, type === "directory")) return undefined;
+    if (!this.needs(found)) return undefined;
     const entry = { ...found, into: this.#intoOf(found.path) };
     const parent = path.dirname(entry.into);
     const link = this.names.linkAt(type === "directory" ? entry.into : parent);
@@ -186,6 +190,7 @@ export class Copy {
     const { path, into, mode, mtimeNs } = entry;
     try {
       this.names.makeDirectory(into, mode);
+      if (entry.isStripped) this.report.stripped++;
       this.#directories.push({ path, into, mtimeNs });
     } catch (error) {
       await this.#leaveOut(entry, error);

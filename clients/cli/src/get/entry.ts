@@ -6,7 +6,10 @@ const MODE_DEFAULT = 0o644;
 export interface Entry {
   readonly path: string;
   readonly type: "file" | "directory" | "symlink" | "other";
+  /** For the copy, which gets no ACL. */
   readonly mode: number;
+  /** It has attributes that the copy does not get. */
+  readonly isStripped?: boolean;
   readonly sizeBytes: number;
   readonly mtimeNs: bigint | undefined;
   /** The target of a symbolic link. */
@@ -20,7 +23,12 @@ export type Placed<Of extends Entry = Entry> = Of & { readonly into: string };
 export const mtimeNsOf = ({ updateTime: time }: Pick<FileInfo, "updateTime">): bigint | undefined =>
   time && time.seconds * 1_000_000_000n + BigInt(time.nanos);
 
-export function attributesOf({ file, revision }: Download): Pick<Entry, "mode" | "mtimeNs"> {
+export const modeOf = ({ mode, plainMode }: Pick<FileInfo, "mode" | "plainMode">) => ({
+  mode: plainMode ?? mode,
+  isStripped: plainMode !== undefined,
+});
+
+export function attributesOf({ file, revision }: Download): Pick<Entry, "mode" | "isStripped" | "mtimeNs"> {
   const read = file ?? revision;
-  return { mode: read?.mode ?? MODE_DEFAULT, mtimeNs: read && mtimeNsOf(read) };
+  return { ...modeOf(read ?? { mode: MODE_DEFAULT }), mtimeNs: read && mtimeNsOf(read) };
 }

@@ -1,5 +1,16 @@
-import { BLOCK_BYTES, DIGEST, decodeTime, paddingOf, recordsIn } from "#services/model/pax.js";
+import {
+  ACCESS_ACL,
+  BLOCK_BYTES,
+  DEFAULT_ACL,
+  DIGEST,
+  decodeTime,
+  paddingOf,
+  recordsIn,
+  unpackedModeOf,
+  xattrNamesIn,
+} from "#services/model/pax.js";
 import { spelled } from "#services/model/spelling.js";
+import { isLabel } from "#services/model/xattrs.js";
 import type { Entry } from "./entry.js";
 
 /** Where a header has its mode, its size and its type. */
@@ -74,7 +85,9 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
   return {
     path: spelled(type === "directory" ? name.subarray(0, -1) : name),
     type,
-    mode: mode & 0o777,
+    mode: unpackedModeOf(mode, records),
+    isStripped:
+      mode > 0o777 || records.has(ACCESS_ACL) || records.has(DEFAULT_ACL) || !xattrNamesIn(records).every(isLabel),
     sizeBytes,
     mtimeNs: decodeTime(text("mtime")),
     // A copy: a view would keep its whole chunk in memory.

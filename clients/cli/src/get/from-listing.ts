@@ -1,10 +1,10 @@
-import { type FileInfo, FileType, type LeftOutEntry } from "@safefile/client";
+import { type FileInfo, FileType, type LeftOutEntry, SafefileError } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
 import { CliError, EXIT } from "../failure.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
 import type { View } from "../past/view.js";
 import type { Arriving, Copy } from "./copy.js";
-import { attributesOf, type Entry, mtimeNsOf, type Placed } from "./entry.js";
+import { attributesOf, type Entry, modeOf, mtimeNsOf, type Placed } from "./entry.js";
 
 type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
@@ -21,7 +21,9 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   const firstNames = new Map<string, string>();
   for await (const info of view.list(from, true, onLeftOut)) {
     if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
-    const file = await copy.take(listedOf(info));
+    const listed = listedOf(info);
+    const isNewDirectory = listed.type === "directory" && copy.needs(listed);
+    const file = await copy.take(isNewDirectory ? { ...listed, ...(await directoryModeOf(view, info)) } : listed);
     if (file) files.push(file);
     else if (info.hardLinkId && copy.has(info.path)) firstNames.set(info.hardLinkId, info.path);
   }
@@ -77,6 +79,16 @@ async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (byte
   }
   await copy.end(arriving);
   return isListed;
+}
+
+/** A listing tells nothing of ACLs. If that stays unknown, the group gets only what all others have. */
+async function directoryModeOf(view: View, { path, mode }: FileInfo) {
+  try {
+    return modeOf(await view.stat(path));
+  } catch (error) {
+    if (!(error instanceof SafefileError)) throw error;
+    return { mode: mode & (0o707 | ((mode & 0o7) << 3)) };
+  }
 }
 
 function listedOf(info: FileInfo): Listed {

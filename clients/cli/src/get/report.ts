@@ -1,3 +1,4 @@
+import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
@@ -16,6 +17,8 @@ export class Report {
   readonly files = new Set<string>();
   filesRead = 0;
   bytesRead = 0;
+  /** The entries with attributes that their copies lack. */
+  stripped = 0;
   #failed = 0;
   #leftOut = 0;
   #links = 0;
@@ -39,6 +42,7 @@ export class Report {
     const { output } = this.context;
     const { path, into: local, sizeBytes, unsteady = false } = file;
     this.filesRead++;
+    if (file.isStripped) this.stripped++;
     this.bytesRead += sizeBytes;
     await output.item({ event: "file", path, local, state: "read", sizeBytes, ...unsteadyDocument({ unsteady }) });
     if (unsteady) output.note(unsteadyLines([path]).join());
@@ -81,6 +85,7 @@ export class Report {
     const refused = this.refusedLinks.size;
     if (refused > 0)
       output.note(`safefile: the local file system has refused ${count(refused, "hard link")}; each is a copy`);
+    if (this.stripped > 0) output.note(`safefile: ${attributesNote(this.stripped)}`);
     const counts = [
       `${count(this.filesRead, "file")} read`,
       ...(links > 0 ? [`${count(links, "link")} made`] : []),
@@ -95,6 +100,7 @@ export class Report {
         failed: failed + leftOut,
         leftOut,
         ...(this.takesLinks && { links }),
+        ...(this.stripped > 0 && { attributesNotCopied: this.stripped }),
         skipped,
         skippedPaths: this.#skipped.sort(),
         interrupted: signal.aborted,

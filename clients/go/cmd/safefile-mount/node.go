@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,6 +23,8 @@ type node struct {
 	fs.Inode
 	past  *past
 	entry *entry
+	// Most entries have no extended attributes, and that takes no room to remember.
+	hasNoAttributes atomic.Bool
 }
 
 var _ interface {

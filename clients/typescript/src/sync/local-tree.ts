@@ -8,6 +8,7 @@ import { rawTextOf, spelled } from "../paths/spelling.js";
 import type { IsComposed } from "./composed-names.js";
 import { type IsExcluded, NONE_EXCLUDED } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
+import { plainModesOf } from "./local-attributes.js";
 import { hasVanished, localReason } from "./local-reason.js";
 import { eachParallel } from "./pool.js";
 
@@ -23,6 +24,7 @@ export interface LocalFile {
   readonly sizeBytes: number;
   /** Permission bits. */
   readonly mode: number;
+  readonly hasSpecialBits?: boolean;
   readonly mtimeNs: bigint;
 }
 
@@ -30,7 +32,7 @@ export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtime
   readonly target: Buffer;
 }
 
-export interface LocalDirectory extends Pick<LocalFile, "relative" | "mode"> {
+export interface LocalDirectory extends Place {
   /** No file or directory is taken from it, so nothing else would make it on the volume. */
   readonly isEmpty: boolean;
 }
@@ -46,6 +48,8 @@ export interface LocalTree {
   readonly leftOut: LeftOut[];
   /** Entries that were listed, and gone at the next look. */
   readonly vanished: Pick<LocalFile, "local" | "relative">[];
+  /** How many entries have attributes that are not sent. Their modes are those of `plainModesOf`. */
+  readonly stripped: number;
 }
 
 export interface WalkOptions {
@@ -54,7 +58,7 @@ export interface WalkOptions {
   readonly isComposed?: IsComposed;
 }
 
-type Place = Pick<LocalFile, "local" | "relative" | "mode">;
+type Place = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits">;
 
 /**
  * Finds all regular files below `root`, sorted. It follows no symbolic link, so it cannot loop. What cannot be read is
@@ -74,14 +78,30 @@ export async function walkLocal(root: string, signal: AbortSignal, options: Walk
       if (++calls % CALLS_MAX === 0) await pause();
       signal.throwIfAborted();
     }
-    if (names) tree.directories.push({ relative: at.relative, mode: at.mode, isEmpty: walk.taken === before });
+    if (names) tree.directories.push({ ...at, isEmpty: walk.taken === before });
   }
   tree.files.sort((a, b) => (a.relative < b.relative ? -1 : 1));
-  return tree;
+  const modes = await plainModesOf([...tree.directories, ...tree.files], signal);
+  const narrowed = <Of extends Place>(entry: Of): Of =>
+    modes.has(entry.local) ? { ...entry, mode: modes.get(entry.local) } : entry;
+  return {
+    ...tree,
+    files: tree.files.map(narrowed),
+    directories: tree.directories.map(narrowed),
+    stripped: modes.size,
+  };
 }
 
 class Walk {
-  readonly tree: LocalTree = { files: [], links: [], directories: [], skipped: [], leftOut: [], vanished: [] };
+  readonly tree: LocalTree = {
+    files: [],
+    links: [],
+    directories: [],
+    skipped: [],
+    leftOut: [],
+    vanished: [],
+    stripped: 0,
+  };
   readonly pending: Place[] = [];
   /** How many entries will be sent. */
   taken = 0;
@@ -109,7 +129,7 @@ class Walk {
       const problem = problemOfPath(at.relative === "" ? sent : `-/${sent}`);
       if (problem !== undefined) return note(tree.leftOut, `a volume takes no path that ${problem}`);
       this.taken += 1;
-      if (type === "directory") this.pending.push({ local, relative, mode: Number(stat.mode & 0o777n) });
+      if (type === "directory") this.pending.push({ local, relative, ...modeOf(stat) });
       else if (type === "file") tree.files.push(fileOf(local, relative, stat));
       else tree.links.push({ local, relative, mtimeNs: stat.mtimeNs, target: readlinkSync(raw, "buffer") });
     } catch (error) {
@@ -138,6 +158,11 @@ async function composedAmong(
   });
   return composed;
 }
+
+const modeOf = ({ mode }: { readonly mode: bigint }) => ({
+  mode: Number(mode & 0o777n),
+  ...((mode & 0o7000n) !== 0n && { hasSpecialBits: true }),
+});
 
 const typeOf = (stat: BigIntStats): string =>
   stat.isFile() ? "file" : stat.isDirectory() ? "directory" : stat.isSymbolicLink() ? "symlink" : "other";
@@ -180,7 +205,7 @@ export function fileOf(
     local,
     relative,
     sizeBytes: Number(stat.size),
-    mode: Number(stat.mode & 0o777n),
+    ...modeOf(stat),
     mtimeNs: stat.mtimeNs,
   };
 }

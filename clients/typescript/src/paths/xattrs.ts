@@ -1,0 +1,1 @@
+../../../../services/model/xattrs.ts

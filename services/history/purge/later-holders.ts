@@ -1,0 +1,79 @@
+import type { RevisionId } from "../../model/loan.js";
+import { contentAt } from "../../model/record.js";
+import { giveWay } from "../../scheduler/waits.js";
+import { ContentCorruptError } from "../../storage/objects/store.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { changeIn } from "../packs/packed-change.js";
+import type { Named } from "./selection.js";
+
+/** Of a larger content, only the beginning is searched for. */
+const SEARCHED_BYTES_MAX = 64 * 1024;
+/** Fewer bytes stand in many files by chance, so they count only at the beginning of one. */
+const ANYWHERE_BYTES_MIN = 8;
+/** A purge holds up compaction while it reads. */
+const READ_BYTES_MAX = 1024 ** 3;
+
+type Parts = Pick<HistoryDependencies, "archive" | "store">;
+
+export interface LaterHolders {
+  readonly found: readonly Named[];
+  /** How many later revisions were not searched, because of the limit or of damage. */
+  readonly unsearched: number;
+}
+
+/**
+ * The later revisions of a file that contain the content of `purged`. No record tells that when another program has
+ * added to the file, or a client has written it anew. So this reads them, and must come before the removal.
+ */
+export async function laterHoldersOf(parts: Parts, purged: Named, all: readonly Named[]): Promise<LaterHolders> {
+  const later = all.filter(({ revision, sizeBytes }) => revision > purged.revision && sizeBytes > purged.sizeBytes);
+  const wanted = later.length > 0 && (await beginningOf(parts, purged).catch(unlessDamaged));
+  if (!wanted) return { found: [], unsearched: later.length };
+  const budget = { leftBytes: READ_BYTES_MAX };
+  const found: Named[] = [];
+  let unsearched = 0;
+  for (const each of later.sort((left, right) => left.revision - right.revision)) {
+    const holds = await contains(chunksOf(parts, each), wanted, budget).catch(unlessDamaged);
+    if (holds) found.push(each);
+    if (holds === undefined) unsearched += 1;
+  }
+  return { found, unsearched };
+}
+
+async function beginningOf(parts: Parts, id: RevisionId): Promise<Buffer | undefined> {
+  let bytes = Buffer.alloc(0);
+  for await (const chunk of chunksOf(parts, id)) {
+    bytes = Buffer.concat([bytes, chunk]);
+    if (bytes.length >= SEARCHED_BYTES_MAX) break;
+  }
+  return bytes.length > 0 ? bytes.subarray(0, SEARCHED_BYTES_MAX) : undefined;
+}
+
+/** Undefined once the budget is spent. */
+async function contains(chunks: AsyncIterable<Uint8Array>, wanted: Buffer, budget: { leftBytes: number }) {
+  if (budget.leftBytes <= 0) return undefined;
+  let window = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    window = Buffer.concat([window.subarray(-wanted.length), chunk]);
+    budget.leftBytes -= chunk.length;
+    if (wanted.length < ANYWHERE_BYTES_MIN && window.length >= wanted.length) return window.indexOf(wanted) === 0;
+    if (window.includes(wanted)) return true;
+    if (budget.leftBytes <= 0) return undefined;
+  }
+  return false;
+}
+
+async function* chunksOf({ archive, store }: Parts, { path, revision }: RevisionId): AsyncGenerator<Uint8Array> {
+  const record = await archive.at(path, revision);
+  const content = record && contentAt(changeIn({ record }), revision);
+  for await (const chunk of content ? store.read(content) : []) {
+    await giveWay();
+    yield chunk;
+  }
+}
+
+function unlessDamaged(error: unknown): undefined {
+  if (!isDamage(error) && !(error instanceof ContentCorruptError)) throw error;
+  return undefined;
+}

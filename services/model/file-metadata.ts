@@ -1,0 +1,179 @@
+/**
+ * The attributes of files and directories: what they are, when two sets are the same, and what a copy may keep.
+ * docs/internals/attributes.md names the places that read, store and apply them.
+ */
+
+import { type DirectoryRights, hasEntries, NO_ACL, textOfAcl } from "./acl.js";
+import { modeWithoutAcl } from "./acl-text.js";
+import {
+  hasAnyXattr,
+  hasSystemXattr,
+  hasXattr,
+  isForeignAcl,
+  isLabel,
+  isPrivilege,
+  NFS4_ACL,
+  NO_XATTRS,
+  sameSystemXattrs,
+  sameXattrs,
+  type Xattrs,
+  xattrBytes,
+  xattrsWithout,
+} from "./xattrs.js";
+
+/** What stat(2) does not show. */
+export interface ExtendedAttributes {
+  /** Those of the namespace `user`, without the prefix "user.". */
+  readonly xattrs: Xattrs;
+  /** The access ACL in the kernel's form (`acl.ts`); undefined in records of versions that did not store it. */
+  readonly acl: Uint8Array | undefined;
+  /** The others, by their whole names (`isSystemXattr`); undefined in records of versions up to 0.4.0. */
+  readonly systemXattrs: Xattrs | undefined;
+}
+
+/** As read from a file, so that nothing is unknown. */
+export type LiveAttributes = { readonly [Key in keyof ExtendedAttributes]: NonNullable<ExtendedAttributes[Key]> };
+
+/** No field is optional, so code that forgets one does not compile. */
+export interface FileMetadata extends ExtendedAttributes {
+  /** Permission bits, 0 to 0o777. */
+  readonly mode: number;
+  /** The setuid, setgid and sticky bits. */
+  readonly specialBits: number;
+  readonly owner: { readonly uid: number; readonly gid: number };
+}
+
+export type PartialMetadata = { readonly [Key in keyof FileMetadata]?: FileMetadata[Key] | undefined };
+
+/** What stat(2) shows. */
+type StatFields = Pick<FileMetadata, "mode" | "owner"> & Pick<PartialMetadata, "specialBits">;
+
+export const NO_ATTRIBUTES: LiveAttributes = { xattrs: NO_XATTRS, acl: NO_ACL, systemXattrs: NO_XATTRS };
+
+export const metadataOf = (
+  { mode, specialBits = 0, owner }: StatFields,
+  { xattrs, acl, systemXattrs }: ExtendedAttributes,
+): FileMetadata => ({ mode, specialBits, owner, xattrs, acl, systemXattrs });
+
+export const sameOwner = (left: PartialMetadata["owner"], right: PartialMetadata["owner"]): boolean =>
+  left?.uid === right?.uid && left?.gid === right?.gid;
+
+/** The part of `sameMetadata` that needs no call beyond stat(2). */
+export const sameStatFields = (left: StatFields, right: StatFields): boolean =>
+  left.mode === right.mode &&
+  (left.specialBits ?? 0) === (right.specialBits ?? 0) &&
+  sameOwner(left.owner, right.owner);
+
+/** What one side has not recorded agrees with any value. */
+const SAME: { readonly [Key in keyof FileMetadata]: (left: FileMetadata, right: FileMetadata) => boolean } = {
+  mode: (left, right) => left.mode === right.mode,
+  specialBits: (left, right) => left.specialBits === right.specialBits,
+  owner: (left, right) => sameOwner(left.owner, right.owner),
+  xattrs: (left, right) => sameXattrs(left.xattrs, right.xattrs),
+  acl: ({ acl: left }, { acl: right }) => !left || !right || Buffer.compare(left, right) === 0,
+  systemXattrs: ({ systemXattrs: left }, { systemXattrs: right }) => !left || !right || sameSystemXattrs(left, right),
+};
+const FIELDS = Object.keys(SAME) as (keyof FileMetadata)[];
+
+export const sameMetadata = (left: FileMetadata, right: FileMetadata, ignored?: keyof FileMetadata): boolean =>
+  FIELDS.every((field) => field === ignored || SAME[field](left, right));
+
+export const directoryMetadataOf = (mode: number, rights: DirectoryRights): FileMetadata =>
+  metadataOf(
+    { mode, owner: rights.owner, specialBits: (rights.setgid ? 0o2000 : 0) | (rights.sticky ? 0o1000 : 0) },
+    { ...rights, xattrs: rights.xattrs ?? NO_XATTRS },
+  );
+
+export const sameDirectoryRights = (left: DirectoryRights, right: DirectoryRights): boolean =>
+  sameMetadata(directoryMetadataOf(0, left), directoryMetadataOf(0, right)) &&
+  Buffer.compare(left.defaultAcl, right.defaultAcl) === 0;
+
+/** Whether a record has all system attributes of `live`, also those that `sameMetadata` lets pass. */
+export const recordsAllOf = (recorded: PartialMetadata | undefined, live: PartialMetadata): boolean =>
+  sameXattrs(recorded?.systemXattrs ?? NO_XATTRS, live.systemXattrs ?? NO_XATTRS);
+
+/** Of a file or a directory. */
+type Extras = PartialMetadata & { readonly defaultAcl?: Uint8Array | undefined };
+
+const isAcl = (acl: Uint8Array | undefined): acl is Uint8Array => acl !== undefined && hasEntries(acl);
+
+export const hasExtendedAttributes = ({ xattrs, acl, systemXattrs, defaultAcl }: Extras): boolean =>
+  isAcl(acl) || isAcl(defaultAcl) || hasAnyXattr(xattrs) || hasAnyXattr(systemXattrs);
+
+export const hasOnlyModeAndOwner = (metadata: Extras): boolean =>
+  !metadata.specialBits && !hasExtendedAttributes(metadata);
+
+/** About how much the attributes take in a record. */
+export const extendedBytesOf = ({ xattrs, acl, systemXattrs }: PartialMetadata = {}): number =>
+  (acl?.length ?? 0) + xattrBytes(xattrs) + xattrBytes(systemXattrs);
+
+/** Whether an entry that was to get `wanted` lacks one of those attributes. Mode and owner do not count. */
+export function lacksAttributes(found: Extras, wanted: Extras): boolean {
+  const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS } = found;
+  // A server rewrites an NFSv4 ACL for a new mode.
+  const isKept = ([name, value]: [string, Uint8Array]): boolean =>
+    name === NFS4_ACL ? name in systemXattrs : hasSystemXattr(systemXattrs, name, value);
+  return (
+    ((wanted.specialBits ?? 0) & ~(found.specialBits ?? 0)) !== 0 ||
+    (isAcl(wanted.acl) && !isAcl(found.acl)) ||
+    (isAcl(wanted.defaultAcl) && !isAcl(found.defaultAcl)) ||
+    !Object.entries(wanted.xattrs ?? NO_XATTRS).every(([name, value]) => hasXattr(xattrs, name, value)) ||
+    !Object.entries(wanted.systemXattrs ?? NO_XATTRS).every(isKept)
+  );
+}
+
+/** Whether a directory with the rights `found` needs no change to get `wanted`. */
+export const hasDirectoryRights = (found: DirectoryRights, wanted: DirectoryRights): boolean =>
+  sameDirectoryRights(found, wanted) && !lacksAttributes(found, wanted);
+
+/** Without setuid, setgid and sticky bits, and without capabilities. */
+export const withoutPrivileges = <Of extends PartialMetadata>(metadata: Of): Of => ({
+  ...metadata,
+  specialBits: 0,
+  systemXattrs: metadata.systemXattrs && xattrsWithout(metadata.systemXattrs, isPrivilege),
+});
+
+export const isWhollyRecorded = ({ acl, systemXattrs }: ExtendedAttributes): boolean => !!acl && !!systemXattrs;
+
+/** Takes what an older record never knew from the live file. The privileges of that are for other bytes. */
+export const completedBy = (recorded: FileMetadata, live: LiveAttributes | undefined): FileMetadata =>
+  metadataOf(recorded, {
+    xattrs: recorded.xattrs,
+    acl: recorded.acl ?? live?.acl,
+    systemXattrs: recorded.systemXattrs ?? xattrsWithout(live?.systemXattrs ?? NO_XATTRS, isPrivilege),
+  });
+
+/**
+ * What a file that belongs to `owner` may get of `wanted`. A replica that cannot give a file away must not make a
+ * program that runs as its own user or group, nor a privileged one that these may start.
+ */
+export function allowedForOwner<Of extends PartialMetadata>(wanted: Of, owner: FileMetadata["owner"]): Of {
+  const foreign = (wanted.owner?.uid === owner.uid ? 0 : 0o4000) | (wanted.owner?.gid === owner.gid ? 0 : 0o2000);
+  return foreign ? { ...withoutPrivileges(wanted), specialBits: (wanted.specialBits ?? 0) & ~foreign } : wanted;
+}
+
+/** The mode of an entry that was to get the ACL `wanted`, and has got `given`. */
+export const modeUnder = (mode: number, wanted: Uint8Array | undefined, given: Uint8Array | undefined): number =>
+  isAcl(wanted) && !isAcl(given) ? modeWithoutAcl(mode, textOfAcl(wanted)) : mode;
+
+/** `FileInfo.plain_mode` of the API. Labels do not count, since a copy gets those of its own place. */
+export function plainModeOf(metadata: (Extras & { readonly mode: number }) | undefined): number | undefined {
+  if (!metadata || hasOnlyModeAndOwner(metadata)) return undefined;
+  const systemXattrs = xattrsWithout(metadata.systemXattrs ?? NO_XATTRS, isLabel);
+  if (hasOnlyModeAndOwner({ ...metadata, systemXattrs })) return undefined;
+  const { mode, acl } = metadata;
+  return Object.keys(systemXattrs).some(isForeignAcl) ? mode & 0o700 : modeUnder(mode, acl, undefined);
+}
+
+/** The fields of a `FileInfo` that a listing lacks. */
+export function shownAttributesOf(metadata: Parameters<typeof plainModeOf>[0]) {
+  const plainMode = plainModeOf(metadata);
+  return { xattrs: metadata?.xattrs, ...(plainMode !== undefined && { plainMode }) };
+}
+
+export const shownRightsOf = (mode: number, rights: DirectoryRights | undefined) =>
+  rights && shownAttributesOf({ ...directoryMetadataOf(mode, rights), defaultAcl: rights.defaultAcl });
+
+/** Whether the group or others may read or write what they could not before. */
+export const widensMode = (before: number | undefined, after: number): boolean =>
+  before !== undefined && (after & ~before & 0o066) !== 0;

@@ -1,0 +1,76 @@
+/** Which extended attributes a revision stores, and what some of them mean (docs/internals/attributes.md). */
+
+/** Values by name. */
+export type Xattrs = Readonly<Record<string, Uint8Array>>;
+
+export const NO_XATTRS: Xattrs = Object.freeze({});
+export const NFS4_ACL = "system.nfs4_acl";
+const SELINUX = "security.selinux";
+
+/** These describe one inode or its place on the servers. On another file they would do damage. */
+const OF_FILE_SYSTEM = new RegExp(
+  "^(security\\.evm$|trusted\\.(SGI_|(overlay|glusterfs|afr|ec|bit-rot|pgfid|gfid2path)\\.|" +
+    "(gfid|lov|lma|lmv|dmv|link|fid|som|hsm|version|projid)$))",
+);
+
+/** Whether a name belongs in `systemXattrs`. */
+export const isSystemXattr = (name: string): boolean =>
+  /^(security\.|trusted\.|system\.nfs4_acl)/.test(name) && !OF_FILE_SYSTEM.test(name);
+
+/** Like a setuid bit, these give rights to a program, or vouch for its bytes. */
+export const isPrivilege = (name: string): boolean => /^security\.(capability|ima|SMACK64(EXEC|MMAP))$/.test(name);
+
+/** A security module gives these to each new file, so a file that lacks one says nothing about its value. */
+export const isLabel = (name: string): boolean => /^security\.(selinux|ima|SMACK64)$/.test(name);
+
+/** An ACL of Windows or NFS 4. The mode does not tell whom it shuts out. */
+export const isForeignAcl = (name: string): boolean => /^(security\.NTACL$|(system|security)\.nfs4_?acl)/.test(name);
+
+export const hasAnyXattr = (xattrs: Xattrs | undefined): boolean =>
+  xattrs !== undefined && xattrs !== NO_XATTRS && Object.keys(xattrs).length > 0;
+
+export const xattrsWithout = (xattrs: Xattrs, drops: (name: string) => boolean): Xattrs =>
+  hasAnyXattr(xattrs) ? Object.fromEntries(Object.entries(xattrs).filter(([name]) => !drops(name))) : xattrs;
+
+export const xattrBytes = (xattrs: Xattrs = NO_XATTRS): number =>
+  Object.entries(xattrs).reduce((sum, [name, value]) => sum + name.length + value.length, 0);
+
+export const hasXattr = (xattrs: Xattrs, name: string, value: Uint8Array): boolean =>
+  Object.hasOwn(xattrs, name) && Buffer.compare(xattrs[name]!, value) === 0;
+
+export const sameXattrs = (left: Xattrs, right: Xattrs): boolean =>
+  Object.keys(left).length === Object.keys(right).length &&
+  Object.entries(left).every(([name, value]) => hasXattr(right, name, value));
+
+/** Without the level, which container runtimes change for a whole volume at each start. */
+const contextOf = (label: Uint8Array): string => Buffer.from(label).toString().split(/[:\0]/, 3).join(":");
+
+/** Whether `found` has this system attribute. */
+export const hasSystemXattr = (found: Xattrs, name: string, value: Uint8Array): boolean =>
+  name === SELINUX && found[name] ? contextOf(found[name]) === contextOf(value) : hasXattr(found, name, value);
+
+/** A label counts only where both have it. */
+export function sameSystemXattrs(left: Xattrs, right: Xattrs): boolean {
+  const isIn = (some: Xattrs, all: Xattrs): boolean =>
+    Object.entries(some).every(([name, value]) => (isLabel(name) && !all[name]) || hasSystemXattr(all, name, value));
+  return left === right || (isIn(left, right) && isIn(right, left));
+}
+
+/** ACE4_IDENTIFIER_GROUP, the only flag that says nothing about inheritance or auditing. */
+const ACE_OF_GROUP = 0x40;
+const ACE_DENIES = 1;
+const ACE_HEADER_BYTES = 16;
+
+/** Whether an NFSv4 ACL (RFC 7530, 6.2.1) only repeats the mode. A server shows such an ACL for every file. */
+export function isTrivialNfs4Acl(acl: Uint8Array): boolean {
+  const bytes = Buffer.from(acl);
+  let at = 4;
+  while (at + ACE_HEADER_BYTES <= bytes.length) {
+    if (bytes.readUInt32BE(at) > ACE_DENIES || (bytes.readUInt32BE(at + 4) & ~ACE_OF_GROUP) !== 0) return false;
+    const whoBytes = bytes.readUInt32BE(at + 12);
+    at += ACE_HEADER_BYTES;
+    if (!/^(OWNER|GROUP|EVERYONE)@$/.test(bytes.toString("latin1", at, at + whoBytes))) return false;
+    at += 4 * Math.ceil(whoBytes / 4);
+  }
+  return at >= bytes.length;
+}

@@ -1,0 +1,24 @@
+import { hasExtendedAttributes, lacksAttributes } from "../model/file-metadata.js";
+import type { Receipt } from "../model/receipt.js";
+import { NO_XATTRS, sameSystemXattrs } from "../model/xattrs.js";
+import { rightsOf } from "../past/stored-rights.js";
+import type { Volume } from "../volume/volume.js";
+import { type Step, unowned } from "./step.js";
+
+/** A step that is done, marked with what its entry has not got. */
+export async function withLosses(volume: Pick<Volume, "rights">, step: Step, receipt: Receipt): Promise<Step> {
+  const done = receipt.unowned?.has(step.path) ? unowned(step) : step;
+  const isStripped = receipt.stripped?.has(step.path) || (await hasOtherAttributes(volume, step));
+  return isStripped ? { ...done, isStripped: true } : done;
+}
+
+/** A directory gets some of its rights only after the commit, so no receipt tells whether the volume took them. */
+async function hasOtherAttributes(volume: Pick<Volume, "rights">, { path, change }: Step): Promise<boolean> {
+  const wanted = rightsOf(change?.rights);
+  if (!wanted || !(change?.keepsDirectory || hasExtendedAttributes(wanted))) return false;
+  // The step has succeeded, whatever has happened to the directory since.
+  const found = await volume.rights(path).catch(() => undefined);
+  if (!found) return false;
+  const { systemXattrs = NO_XATTRS } = found;
+  return lacksAttributes(found, wanted) || !sameSystemXattrs(systemXattrs, wanted.systemXattrs ?? systemXattrs);
+}

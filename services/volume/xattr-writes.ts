@@ -1,0 +1,65 @@
+/** Applies extended attributes and ACLs. The threads of a `Filler` follow the same order with synchronous calls. */
+
+import { hasEntries } from "../model/acl.js";
+import { hasOnlyModeAndOwner, modeUnder, type PartialMetadata } from "../model/file-metadata.js";
+import { isPrivilege, isSystemXattr, NFS4_ACL, NO_XATTRS } from "../model/xattrs.js";
+import { setXattr } from "./native.js";
+import { statfs } from "./pool.js";
+import { type Attributes, codeOf, USER, XattrRefusedError } from "./volume.js";
+import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR } from "./xattrs.js";
+
+/** A volume with fewer free blocks counts as full. */
+const BLOCKS_FREE_MIN = 16;
+const NOT_HELD = ["E2BIG", "ERANGE", "ENOTSUP", "EOPNOTSUPP"];
+/** Most system attributes need a capability. EINVAL answers a label or an id that this host does not know. */
+export const NOT_ALLOWED = ["EPERM", "EACCES", "EINVAL"];
+
+export type XattrWrite = readonly [name: string, value: Uint8Array];
+
+/** A write and chown(2) clear capabilities, and chmod(2) rewrites an NFSv4 ACL. */
+const isLate = (name: string): boolean => isPrivilege(name) || name.startsWith(NFS4_ACL);
+
+/**
+ * What is set before the owner and the mode. System attributes come first, so that no other takes their space. The
+ * access ACL comes last: it may take the right to write from the owner, who needs that for `user.` attributes.
+ */
+export function earlyWritesOf(wanted: PartialMetadata & { readonly defaultAcl?: Uint8Array }): XattrWrite[] {
+  const { xattrs = NO_XATTRS, systemXattrs = NO_XATTRS, acl, defaultAcl } = wanted;
+  const writes: XattrWrite[] = Object.entries(systemXattrs).filter(([name]) => !isLate(name));
+  for (const [name, value] of Object.entries(xattrs)) writes.push([USER + name, value]);
+  if (defaultAcl && hasEntries(defaultAcl)) writes.push([DEFAULT_ACL_XATTR, defaultAcl]);
+  if (acl && hasEntries(acl)) writes.push([ACCESS_ACL_XATTR, acl]);
+  return writes;
+}
+
+/** What is set after the content, the owner and the mode. */
+export const lateWritesOf = ({ systemXattrs = NO_XATTRS }: PartialMetadata): XattrWrite[] =>
+  Object.entries(systemXattrs).filter(([name]) => isLate(name));
+
+/** The attributes of a step of a `Filler`. Most files have few, and each field takes time on the way to its thread. */
+export const stepAttributesOf = (all: Attributes): Attributes =>
+  hasOnlyModeAndOwner(all) ? { mode: all.mode, mtimeNs: all.mtimeNs, owner: all.owner } : all;
+
+/**
+ * Sets what the file system and the rights of this process allow. Returns the names of the rest. Throws
+ * XattrRefusedError as `Attributes.demandsXattrs` says.
+ */
+export async function writeXattrs(fd: number, writes: readonly XattrWrite[], demandsXattrs = false): Promise<string[]> {
+  const refused: string[] = [];
+  for (const [name, value] of writes)
+    try {
+      await setXattr(fd, name, value);
+    } catch (error) {
+      const code = codeOf(error) ?? "";
+      // Few file systems take as many bytes as the kernel, and ext4 says ENOSPC although it has space.
+      const hasSpace = code === "ENOSPC" && (await statfs(`/proc/self/fd/${fd}`)).bavail > BLOCKS_FREE_MIN;
+      if (!hasSpace && !NOT_HELD.includes(code) && (name.startsWith(USER) || !NOT_ALLOWED.includes(code))) throw error;
+      if (demandsXattrs && !isSystemXattr(name)) throw new XattrRefusedError(error);
+      refused.push(name);
+    }
+  return refused;
+}
+
+/** The mode for an entry that has not got the attributes `refused`. */
+export const modeAfter = (mode: number, acl: Uint8Array | undefined, refused: readonly string[]): number =>
+  refused.includes(ACCESS_ACL_XATTR) ? modeUnder(mode, acl, undefined) : mode;

@@ -1,0 +1,32 @@
+import { hasEntries } from "../../model/acl.js";
+import {
+  type FileMetadata,
+  hasExtendedAttributes,
+  hasOnlyModeAndOwner,
+  lacksAttributes,
+  metadataOf,
+  modeUnder,
+} from "../../model/file-metadata.js";
+import { type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
+import type { FileRights } from "./rights.js";
+
+/**
+ * The attributes that a staged file has got, for its record. The file system may have refused some and added others,
+ * and with a record that differs the file would count as changed from outside.
+ */
+export async function stagedMetadataOf(
+  volume: Volume,
+  name: Name,
+  stat: Stat,
+  wanted: FileRights,
+): Promise<{ metadata: FileMetadata; isStripped: boolean }> {
+  const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
+  // The mode may keep the service from reading `user.` attributes.
+  const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;
+  // The caller checks the mode. A file that a rival has taken away reads as one without attributes.
+  const hasLostAcl = found.acl && !hasEntries(found.acl) && stat.mode !== wanted.mode;
+  const mode = hasLostAcl ? modeUnder(wanted.mode, wanted.acl, undefined) : wanted.mode;
+  const metadata = metadataOf({ mode, owner: stat.owner, specialBits: stat.specialBits }, found);
+  const isRefused = !hasOnlyModeAndOwner(wanted) && lacksAttributes(metadata, wanted);
+  return { metadata, isStripped: wanted.isStripped || isRefused };
+}

@@ -1,0 +1,133 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { ROOT } from "../../scripts/packages/contents.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile, tempDir } from "../support/cli.js";
+import { setAcl } from "../support/rights.js";
+import { startWorld, type World } from "../support/world.js";
+import { shell } from "./samples.js";
+
+const cleanup = new Cleanup();
+let world: World;
+let local: string;
+let mirror: string;
+before(async () => {
+  local = await tempDir(cleanup);
+  mirror = `file://${await tempDir(cleanup)}`;
+  world = await startWorld(cleanup, { SAFEFILE_MIRROR_URL: mirror });
+});
+after(() => cleanup.end());
+
+const statAt = (path: string) => statSync(`${world.volume}/${path}`);
+const modeAt = (path: string) => statAt(path).mode & 0o777;
+
+async function run(words: string, expected = 0, env = {}): Promise<string> {
+  const options = { address: world.replica.address, cwd: local, env };
+  const { code, stdout, stderr } = await safefile(words.split(" "), options);
+  assert.equal(code, expected, `${words}: ${stderr}`);
+  return stdout + stderr;
+}
+
+test("every way back makes missing parents as they last were", async () => {
+  const { client, volume } = world;
+  shell(volume, "mkdir -p home/staff/pay; cd home/staff; touch pay/{a,b,c}; chmod 700 .; chmod 550 pay");
+  await client.snapshots.create("home", "home");
+  const file = "home/staff/pay/a";
+  const { operationId } = await client.remove(file);
+  const ways = [
+    () => run(`undo --operation ${operationId}`),
+    () => client.rollback(file, 1, { requestId: "back" }),
+    () => client.transaction([{ action: "rollback", path: file, revision: 1 }]),
+    () => Promise.all(["a", "b", "c"].map((name) => client.undelete(`home/staff/pay/${name}`))),
+  ];
+  for (const way of ways) {
+    shell(volume, "chmod -R u+w home; rm -r home/staff");
+    await way();
+    assert.deepEqual(["home/staff", "home/staff/pay"].map(modeAt), [0o700, 0o550], String(way));
+  }
+  assert((await client.rollback(file, 1, { requestId: "back" })).replayed);
+});
+
+test("a restore parts files that were joined later, and leaves those that were one", async () => {
+  shell(world.volume, "mkdir joined; cd joined; echo same >a; for n in b c d e; do cp -p a $n; done; ln c c2; ln d d2");
+  await world.client.snapshots.create("joined", "apart");
+  shell(world.volume, "cd joined; ln -f a b; ln -f c d; ln -f c d2; ln e ../elsewhere");
+  const inodes = () => ["a", "b", "c", "c2", "d", "d2", "e", "../elsewhere"].map((n) => statAt(`joined/${n}`).ino);
+  await run("restore joined --snapshot apart --keep-times");
+  const parted = inodes();
+  assert.deepEqual(
+    parted.map((inode) => parted.indexOf(inode)),
+    [0, 1, 2, 2, 4, 4, 6, 7],
+  );
+  await run("restore joined --snapshot apart --keep-times");
+  assert.deepEqual(inodes(), parted);
+});
+
+test("a snapshot gains no directory from a later removal", async () => {
+  const { client, volume } = world;
+  shell(volume, "mkdir -p gains/old; touch gains/file");
+  await client.snapshots.create("gains", "with");
+  shell(volume, "rmdir gains/old");
+  await client.snapshots.create("gains", "without");
+  shell(volume, "mkdir gains/old; touch -d 2020-01-01 gains/old");
+  await client.remove("gains/old", { recursive: true });
+  assert.doesNotMatch(await run("ls gains --snapshot without"), /old/);
+});
+
+test("a purge names the later revisions that contain the content, and their copies", async () => {
+  const secret = "password=example\n";
+  for (const text of [secret, `${secret}later\n`, "a longer line without it\n", `first\n${secret}`, "clean"])
+    await world.client.write("log", text);
+  await world.client.write("copy", `first\n${secret}`);
+  const said = await run("--json purge log --revision 1 --yes", 7);
+  const named = [...said.matchAll(/"path":"(\w+)","revision":(\d+).*shared_bytes/gi)].map((each) =>
+    each.slice(1).join(),
+  );
+  assert.deepEqual(named, ["copy,1", "log,2", "log,4"], said);
+});
+
+test("put says when it opens a file up, unless the caller has named the mode", async () => {
+  shell(local, "mkdir tree; echo new >tree/env; chmod 644 tree/env");
+  for (const words of ["put tree/env opened/env", "put -r tree opened", "put tree/env opened/env --mode 644"]) {
+    await world.client.write("opened/env", "old", { mode: 0o600 });
+    assert.equal(/1 file has got its local mode/.test(await run(words)), !words.includes("--mode"), words);
+    assert.equal(modeAt("opened/env"), 0o644);
+  }
+});
+
+test("sync gives the group no mask of an ACL, whatever the name, and also without getfacl", async () => {
+  const name = 'é "a\\b"';
+  shell(local, `mkdir bin masked; ln -s $(command -v xargs ls) bin; touch 'masked/${name}'`);
+  await setAcl(`${local}/masked/${name}`, "access", [
+    ["owner", 6],
+    ["user", 6, 1234],
+    ["group", 0],
+    ["mask", 6],
+    ["others", 0],
+  ]);
+  for (const [at, env] of [{}, { PATH: `${local}/bin` }].entries()) {
+    assert.match(await run(`sync masked masked${at}`, 0, env), /of 1 entry are not copied/);
+    assert.equal(modeAt(`masked${at}/${name}`), 0o600);
+  }
+});
+
+test("a rebuild makes an emptied parent, unless it was removed", async () => {
+  const { client, volume } = world;
+  for (const name of ["stays", "removed", "by-hand"]) {
+    await client.write(`parents/${name}/in/file`, "x");
+    await client.remove(`parents/${name}/in/file`);
+  }
+  await client.remove("parents/removed", { recursive: true });
+  shell(volume, "rmdir parents/by-hand/in");
+  await client.snapshots.create("parents/by-hand", "by-hand");
+  await run("mirror wait");
+  execFileSync(
+    process.execPath,
+    [`${ROOT}/dist/services/server/main.js`, "rebuild", `${local}/new`, "--from", mirror],
+    { stdio: "pipe" },
+  );
+  assert(existsSync(`${volume}/parents/stays/in`));
+  assert.deepEqual(readdirSync(`${local}/new/parents`, { recursive: true }).sort(), ["by-hand", "stays", "stays/in"]);
+});
