@@ -34,7 +34,7 @@ export class Alarms {
     private readonly onOpened: (incident: string, message: string) => void,
   ) {}
 
-  /** If the good state is that of an open alarm, the new alarm replaces that one. `known` were open before the count. */
+  /** If the good state is that of an open alarm, the new alarm replaces it. `known` were open before the count. */
   async open({ good, latest, details }: Accident, finding: Finding, known: readonly OpenAlarm[]): Promise<void> {
     const incident = ulid();
     const replaced = openAlarmsIn([good])[0]?.incident;

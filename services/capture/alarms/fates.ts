@@ -15,7 +15,7 @@ import { DELETED, EDITED, Probe, type ProbeDependencies } from "./probe.js";
 const PARALLEL = 8;
 /** A file of the service whose change time is this close to its record is as it was published. */
 const PUBLISHED_MS_MAX = 1_000;
-/** Of files whose attributes have changed alike, so many are all probed, of the next as many every second, and so on. */
+/** Of files whose attributes have changed alike, so many are all probed, then every second one, and so on. */
 const PROBED_MIN = 512;
 const STRIDE_MAX = 32;
 

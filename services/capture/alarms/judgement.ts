@@ -113,7 +113,7 @@ export class Judgement implements Disposable {
     for (const tree of trees) {
       // An accident elsewhere in an outer tree must not end the count of this one.
       const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
-      if (isHit && await isCoveredBy(alarmed, tree.path)) {
+      if (isHit && (await isCoveredBy(alarmed, tree.path))) {
         await tree.tally.dismiss();
         await this.save(tree);
       } else if (await this.judge(tree, open)) alarmed.push(tree);

@@ -1,10 +1,10 @@
 import { memory } from "../../memory/budget.js";
 import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
-import type { Difference } from "../engine/difference.js";
 import { isWithin } from "../../model/path.js";
 import { openAlarmsIn } from "../../model/snapshot.js";
 import { sharesSpace } from "../../volume/history-root.js";
 import { isFull, unlessFull } from "../../volume/spending.js";
+import type { Difference } from "../engine/difference.js";
 import type { CaptureEstimate, CaptureRequest, CaptureSummary, Whole } from "../engine/outcome.js";
 import { noRoom } from "../engine/room.js";
 import type { ScheduleStore } from "../schedule-store.js";
@@ -97,7 +97,12 @@ export class Lookout {
     return screen;
   }
 
-  private async settle(watched: Watched, { tree, exclude = [] }: CaptureRequest, { versions }: Ruling, leftOut: Fingerprints) {
+  private async settle(
+    watched: Watched,
+    { tree, exclude = [] }: CaptureRequest,
+    { versions }: Ruling,
+    leftOut: Fingerprints,
+  ) {
     const { history } = this.dependencies;
     const { path } = watched;
     const known = () => history.manifests.known.manifest.snapshots ?? [];

@@ -241,7 +241,10 @@ export class Tally {
   }
 
   /** Moves the losses of each round to `targets` at its index. `change` may alter or drop each loss. */
-  private async regroup(targets: readonly (Round | undefined)[], change?: (loss: Loss, key: number) => Loss | undefined) {
+  private async regroup(
+    targets: readonly (Round | undefined)[],
+    change?: (loss: Loss, key: number) => Loss | undefined,
+  ) {
     const distinct = (some: typeof targets): Round[] => [...new Set(some)].filter((each) => each !== undefined);
     const rounds = distinct(targets);
     this.rounds = rounds;

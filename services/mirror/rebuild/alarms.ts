@@ -29,7 +29,7 @@ export const alarmLinesOf = ({ manifest, snapshot }: Selection & { readonly mani
   openAlarmsIn(manifest.snapshots ?? []).map(({ good, incident, finding }) => {
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore
-      ? `The snapshot that was written is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
+      ? `The written snapshot is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
       : `The live files may hold the damage. Start a replica, then run \`${cureOf(good)}\`.`;
     const what = `${JSON.stringify(good.path || ".")} has an open alarm of ${timeText(finding.timeMs)}`;
     return `ALARM: ${what}, whose good state is the snapshot ${good.name}. ${next}`;

@@ -1,6 +1,7 @@
 /**
- * Ordinary work and accidents on a share of real files, with the default settings: this project's sources, their compiled
- * form, and the manual's pictures. The labels are model-labelled. docs/protect.md names the work that raises an alarm.
+ * Ordinary work and accidents on a share of real files, with the default settings: this project's sources, their
+ * compiled form, and the manual's pictures. The labels are model-labelled.
+ * docs/protect.md names the work that raises an alarm.
  */
 import assert from "node:assert/strict";
 import { createCipheriv, randomBytes } from "node:crypto";
