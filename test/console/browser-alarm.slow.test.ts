@@ -90,7 +90,8 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await capture("share");
     await page.reload();
     await answer("An alarm is open");
-    await tab.sees("Other programs have deleted 33 and rewritten 10 of the 125 files in share.");
+    // One deleted file has a hard link that keeps its bytes.
+    await tab.sees("Other programs have deleted 32 and rewritten 10 of the 125 files in share.");
     await tab.sees("Nothing.", finding("Unprotected"));
     await tab.inspect("overview", "light", "phone");
 
@@ -98,7 +99,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     assert.equal(told.code, 0, "released scripts take only the comparison from the exit code");
     assert.match(
       told.stdout,
-      /^ALARM +Other programs have deleted 33 .*\n.*`safefile restore share --tree --snapshot/m,
+      /^ALARM +Other programs have deleted 32 .*\n.*`safefile restore share --tree --snapshot/m,
     );
     assert.match(told.stdout, /has an open alarm: .*, none differs from its history$/m);
     const end = jsonLines((await status("ops", "--json")).stdout).at(-1)!;
@@ -128,7 +129,7 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     for (const name of ["Deleted: 34", "Modified: 10", "Added: 30"]) await page.getByRole("button", { name }).waitFor();
     await tab.row("<u>draft<img src=x>.txt").waitFor();
     assert.equal(await page.locator("main :is(img, u)").count(), 0);
-    await tab.sees(/30 files in share\/reports got another content under the new suffix \.locked/);
+    await tab.sees(/29 files in share\/reports got another content under the new suffix \.locked/);
     await tab.inspect("alarm-with-odd-names");
     await page.getByLabel("Filter by name").fill("reports");
     await page.getByRole("button", { name: "Deleted: 30 of 34" }).waitFor();
