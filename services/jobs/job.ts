@@ -83,6 +83,7 @@ export interface Incomplete {
     | "paths_failed"
     | "paths_left"
     | "hard_links_not_kept"
+    | "link_only"
     | "nothing_selected"
     | "no_room";
   /** It names no path, since a caller may follow a job without the right to read all of its paths. */

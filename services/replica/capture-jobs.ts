@@ -14,6 +14,7 @@ import { type JobAccess, jobRights } from "../jobs/job-rights.js";
 import { JobStore } from "../jobs/job-store.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { countCapture } from "../monitoring/telemetry/captures.js";
+import { deploymentOf } from "../read/query/link-above.js";
 import type { Engine } from "./engine.js";
 
 const METHOD = "CaptureService/StartCapture";
@@ -26,12 +27,15 @@ export function buildCapturing(
 ) {
   const { trail, incidents, log } = options;
   const store = new JobStore(engine.volume, CAPTURES);
-  const schedules = new ScheduleStore(store);
+  const schedules = new ScheduleStore(store, (path) => deploymentOf(engine.files, path));
   const files = new LossFiles(engine.volume);
   const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const lookout = new Lookout({ ...engine, files, alarms, limits, wallMs: () => Date.now() }, schedules);
+  const lookout = new Lookout(
+    { ...engine, files, alarms, limits, wallMs: () => Date.now() },
+    { all: () => schedules.resolved() },
+  );
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,
