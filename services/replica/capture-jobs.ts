@@ -32,7 +32,10 @@ export function buildCapturing(
   const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const lookout = new Lookout({ ...engine, files, alarms, limits, wallMs: () => Date.now() }, { all: () => schedules.resolved() });
+  const lookout = new Lookout(
+    { ...engine, files, alarms, limits, wallMs: () => Date.now() },
+    { all: () => schedules.resolved() },
+  );
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,
