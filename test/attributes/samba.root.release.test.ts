@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import { Running } from "../mount/host.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -16,12 +14,11 @@ import { attributesAt, shell } from "./samples.js";
 const hasSamba = ["smbd", "smbclient", "smbcacls"].every((tool) => spawnSync(tool, ["--version"]).status === 0);
 const skip = !IS_ROOT ? "Samba needs root" : !hasSamba && "Samba is not installed";
 
-/** Serves `share` on loopback, with all its state in `home`. Returns the arguments of its clients. */
-async function startSamba(cleanup: Cleanup, home: string, share: string): Promise<string> {
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), "close");
+/**
+ * Serves `share`, with all its state in `home`. Returns a function that runs a client. `smbcacls` knows only the usual
+ * port, so server and clients get a loopback interface of their own.
+ */
+async function startSamba(cleanup: Cleanup, home: string, share: string) {
   const places = [
     "private dir",
     "lock directory",
@@ -38,7 +35,7 @@ async function startSamba(cleanup: Cleanup, home: string, share: string): Promis
       log file = ${home}/log
       interfaces = 127.0.0.1
       bind interfaces only = yes
-      smb ports = ${port}
+      smb ports = 445
       disable netbios = yes
       multicast dns register = no
       load printers = no
@@ -49,12 +46,14 @@ async function startSamba(cleanup: Cleanup, home: string, share: string): Promis
       vfs objects = acl_xattr\n`,
   );
   shell(home, `mkdir state; printf 'test\\ntest\\n' | smbpasswd -c ${config} -sa root`);
-  // In a namespace of its own, so that its children end with it.
-  const command = ["--pid", "--kill-child", "smbd", "--foreground", "--debug-stdout", "-d2", "-s", config];
+  const script = `ip link set lo up; exec smbd --foreground --debug-stdout -d2 -s ${config}`;
+  const command = ["--net", "--pid", "--kill-child", "sh", "-ec", script];
   const smbd = new Running(spawn("unshare", command, { stdio: ["ignore", "pipe", "pipe"] }));
   cleanup.defer(() => smbd.child.kill("SIGKILL") && smbd.ended);
   await smbd.prints(/waiting for connections/);
-  return `--configfile=${config} -U root%test //127.0.0.1/share`;
+  const enter = `nsenter --net --target ${smbd.child.pid}`;
+  return (tool: string, words: string): string =>
+    shell(home, `${enter} ${tool} --configfile=${config} -U root%test //127.0.0.1/share ${words}`);
 }
 
 test("a share that a client of Samba has ruined comes back with its Windows rights", { skip }, async (t) => {
@@ -68,8 +67,8 @@ test("a share that a client of Samba has ruined comes back with its Windows righ
   };
   shell(home, `mkdir ${volume}/share; echo good >good; echo ruined >ruined`);
   const samba = await startSamba(cleanup, home, `${volume}/share`);
-  const smbclient = (commands: string) => shell(home, `smbclient ${samba} -c '${commands}'`);
-  const smbcacls = (name: string, more = "") => shell(home, `smbcacls ${samba} ${name} --numeric ${more}`);
+  const smbclient = (commands: string) => samba("smbclient", `-c '${commands}'`);
+  const smbcacls = (name: string, more = "") => samba("smbcacls", `${name} --numeric ${more}`);
   const files = ["pay/list", "staff/plan", "notes"];
   const names = ["pay", "staff", ...files];
   smbclient(`mkdir pay; mkdir staff; ${files.map((file) => `put good ${file}`).join("; ")}; setmode notes +h`);

@@ -202,10 +202,9 @@ export class Purge {
     // A client repeats a purge that broke off without telling its caller.
     if (hasGaps)
       warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
-    if (this.later.unsearched > 0)
-      warnings.push(
-        `Later revisions that were too large or too damaged to be searched for the content: ${this.later.unsearched}. Check them.`,
-      );
+    const { unsearched } = this.later;
+    if (unsearched > 0)
+      warnings.push(`Check the later revisions: ${unsearched} were too large or too damaged to be searched.`);
     if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
     if (!dependencies.batons.cold.isOn)
       warnings.push("A purge gives this volume format 3. This list lacks the latest changes of other replicas.");
@@ -214,7 +213,7 @@ export class Purge {
       remaining: [...remaining.values()].sort(
         (left, right) => byText(left.path, right.path) || left.revision - right.revision,
       ),
-      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])],
+      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful || unsearched > 0 ? ["history/packs"] : [])])],
       warnings,
       formerPaths: await this.formerPathsOf(named),
     };

@@ -107,7 +107,9 @@ export async function digestAll(
     try {
       const before = fstatSync(descriptor, { bigint: true });
       if (!before.isFile()) throw new LocalChangeError(local);
-      const file = fileOf(local, relative, before);
+      const opened = fileOf(local, relative, before);
+      // The walk may have narrowed the mode for an ACL.
+      const file = found.isStripped ? { ...opened, mode: opened.mode & found.mode } : opened;
       const pieces: Buffer[] | undefined = held.has(found) && file.sizeBytes <= HELD.fileBytesMax ? [] : undefined;
       const digestOf = async (into?: Buffer[]): Promise<Buffer> => {
         const digest = createHash("sha256");

@@ -25,6 +25,8 @@ export interface LocalFile {
   /** Permission bits. */
   readonly mode: number;
   readonly hasSpecialBits?: boolean;
+  /** It counts in `LocalTree.stripped`. */
+  readonly isStripped?: boolean;
   readonly mtimeNs: bigint;
 }
 
@@ -83,7 +85,7 @@ export async function walkLocal(root: string, signal: AbortSignal, options: Walk
   tree.files.sort((a, b) => (a.relative < b.relative ? -1 : 1));
   const modes = await plainModesOf([...tree.directories, ...tree.files], signal);
   const narrowed = <Of extends Place>(entry: Of): Of =>
-    modes.has(entry.local) ? { ...entry, mode: modes.get(entry.local) } : entry;
+    modes.has(entry.local) ? { ...entry, mode: modes.get(entry.local), isStripped: true } : entry;
   return {
     ...tree,
     files: tree.files.map(narrowed),
