@@ -8,7 +8,7 @@ import { readXattrs } from "../support/rights.js";
 
 /** Runs a script of bash in `cwd`. */
 export const shell = (cwd: string, script: string): string =>
-  execFileSync("bash", ["-euc", script], { cwd, encoding: "utf8" });
+  execFileSync("bash", ["--norc", "-euc", script], { cwd, encoding: "utf8" });
 
 /** Runs a command of `safefile`, and returns all that it has printed. */
 export async function succeeds({ address }: { readonly address: string }, words: string): Promise<string> {
