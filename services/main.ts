@@ -1,4 +1,4 @@
-/** The program of a replica. With the argument `recover`, `repair` or `rebuild` it does that to a volume, and ends. */
+/** The program of a replica. With the argument `recover`, `repair`, `rebuild` or `move-history` it does that, and ends. */
 
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
@@ -14,6 +14,7 @@ import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
 import { asControlOwner } from "./volume/control-owner.js";
 import { pulse } from "./volume/pulse.js";
+import { runMoveHistory } from "./replica/move-history-command.js";
 
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
 const HUNG_MS = 1_000;
@@ -104,8 +105,8 @@ if (command === "rebuild" && others.length === 1) {
   const { runRebuild } = await import("./replica/rebuild-command.js");
   exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
 }
-const flags = command === "repair" ? REPAIR_FLAGS : [];
-if (![undefined, "recover", "repair"].includes(command) || others.some((each) => !flags.includes(each))) {
+const flags = command === "repair" ? REPAIR_FLAGS : command === "move-history" ? ["--back"] : [];
+if (![undefined, "recover", "repair", "move-history"].includes(command) || others.some((each) => !flags.includes(each))) {
   process.stderr.write(
     `There is no ${JSON.stringify(process.argv.slice(2).join(" "))}. Without an argument this serves a volume; \`recover\` recovers it after a power cut, and \`repair [${REPAIR_FLAGS.join("] [")}]\` makes again what it has lost.\n`,
   );
@@ -120,4 +121,5 @@ if (asOwner) {
 }
 if (command === "recover") exit(await runRecover(config));
 else if (command === "repair") exit(await runRepair(config, others));
+else if (command === "move-history") exit(await runMoveHistory(config, others.length > 0));
 else await serve(config);

@@ -1,6 +1,7 @@
 /** The settings that say which volume a replica serves, and what it logs. */
 import { z } from "zod";
 import { toWholeNumber } from "./value.js";
+import { text } from "./fields.js";
 
 export const volumeSettings = {
   volumeName: z
@@ -9,6 +10,9 @@ export const volumeSettings = {
     .default("main")
     .describe("The name by which requests address the volume."),
   volumeRoot: z.string().min(1).default("./data").describe("The directory to serve. It must exist."),
+  historyRoot: text(
+    "A directory outside the volume for [its history](production.md#a-disk-for-the-history), schedules, alarms and audit trail. It must exist, and all replicas must share it. Without it, they lie in `.safefile`.",
+  ),
   volumeKind: z
     .enum(["auto", "local", "network"])
     .default("auto")

@@ -47,7 +47,7 @@ export class Availability {
   /** Every read of the history begins with the manifest. */
   async checkStore(): Promise<void> {
     const { archive, reserve } = this.components.engine;
-    const [read, free] = await Promise.allSettled([archive.manifests.current(), reserve.freeBytes()]);
+    const [read, free] = await Promise.allSettled([archive.manifests.current(), reserve.leastFreeBytes()]);
     this.isVolumeFull = free.status === "fulfilled" && free.value < this.config.inlineBytesMax;
     this.storeFailure = read.status === "rejected" ? read.reason : undefined;
   }

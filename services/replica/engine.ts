@@ -118,7 +118,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
   // A segment is removed only when all of it is packed, so the reserve must hold a few.
-  const segmentBytesMax = Math.min(config.segmentBytesMax, segmentBytesOf(reserve.stepBytes, config));
+  const stepBytes = Math.min(reserve.stepBytes, reserve.journalStepBytes);
+  const segmentBytesMax = Math.min(config.segmentBytesMax, segmentBytesOf(stepBytes, config));
   const limits = { ...config, segmentBytesMax };
   const storage = await openStorage(volume, incarnation, limits, {
     packs: dependencies.packs ?? {},

@@ -13,6 +13,7 @@ import { StartError } from "./start-error.js";
 
 interface Options {
   readonly config?: string;
+  readonly history?: string;
   readonly listen?: string;
   readonly redis?: string;
 }
@@ -34,6 +35,7 @@ const isGiven = (key: string): boolean =>
 function readSettings(directory: string | undefined, options: Options): Config {
   if (directory) env.SAFEFILE_VOLUME_ROOT = directory;
   if (options.config) env.SAFEFILE_CONFIG = options.config;
+  if (options.history) env.SAFEFILE_HISTORY_ROOT = options.history;
   if (options.listen) env.SAFEFILE_LISTEN = options.listen;
   if (options.redis) env.SAFEFILE_REDIS_URLS = options.redis;
   const config = loadConfig(env);
@@ -63,6 +65,7 @@ const DIRECTORY = "the volume, which must exist (setting: volumeRoot)";
 export const program: Command = new Command("safefile-server")
   .description("Serves a directory as a Safefile volume. Starts a Redis of its own where none is configured.")
   .argument("[DIR]", DIRECTORY, exact)
+  .option("--history <DIR>", "a directory outside the volume for its history (setting: historyRoot)", exact)
   .option("--listen <ADDRESS>", "host:port or unix:PATH; repeatable (default: 127.0.0.1:7420)", listed)
   .option("--redis <URL>", "a Redis that all replicas of the volume share; give 1, 3 or 5", listed)
   .option("--config <FILE>", "the file of settings (default: ./safefile.yaml, if it exists)", exact)
@@ -99,7 +102,10 @@ program
       return await serve("dev", options);
     if (options.redis) throw new StartError("dev starts a Redis of its own. Leave out --redis.");
     if (options.config) throw new StartError("dev reads no file of settings. Use SAFEFILE_* variables, not --config.");
+    if (options.history) env.SAFEFILE_HISTORY_ROOT = options.history;
     if (directory !== undefined) assertExists(directory);
+    else if (env.SAFEFILE_HISTORY_ROOT?.trim())
+      throw new StartError("A temporary volume has no history root. Name a directory, or leave out historyRoot.");
     const { serveDev } = await import("./dev.js");
     await serveDev(directory, { ...own, listen: options.listen });
   });
@@ -164,6 +170,17 @@ program
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
     readSettings(directory, program.opts());
     become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
+  });
+
+program
+  .command("move-history")
+  .description("move the history from .safefile to the directory of --history; stop all replicas first")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--back", "move it from there into .safefile")
+  .addHelpText("after", "\nAfter an interruption, the same command goes on, and the opposite one undoes the move.")
+  .action((directory: string | undefined, { back }: { readonly back?: true }) => {
+    settings(directory, program.opts());
+    become(REPLICA_MAIN, "move-history", ...(back ? ["--back"] : []));
   });
 
 /** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */

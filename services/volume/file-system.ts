@@ -9,10 +9,17 @@ export interface FileSystem {
   readonly sizeBytes: number;
   /** What a process without privileges may still take. */
   readonly freeBytes: number;
+  /** That of the history root, if the volume has one. */
+  readonly history?: FileSystem;
 }
 
 /** Describes the file system of a `PosixVolume`, whose names lead through an open descriptor. */
 export async function fileSystemOf(volume: Volume): Promise<FileSystem> {
+  if (volume.roots) {
+    const tree = await fileSystemOf(volume.roots.tree);
+    const history = await fileSystemOf(volume.roots.history);
+    return { ...tree, isReadOnly: tree.isReadOnly || history.isReadOnly, history };
+  }
   const { at } = volume.control("");
   const { bsize, blocks, bavail } = await statfs(at);
   const descriptor = await readFile(at.replace("/fd/", "/fdinfo/").slice(0, -1), "utf8");

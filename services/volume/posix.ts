@@ -21,7 +21,7 @@ import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { copyFile, fsync, NOTHING } from "./pool.js";
 import { ACL, giveRights, readAcl, setRights } from "./rights.js";
-import { CONTROL, openRoot } from "./root.js";
+import { CONTROL, openRoot, type Root } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
 import { isStale, staleIfDropped, withoutStaleNames } from "./stale-names.js";
@@ -84,12 +84,11 @@ export class PosixVolume implements Volume {
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
-  static async open(
-    directory: string,
-    setting: "auto" | VolumeKind,
-    onDurabilityError: OnDurabilityError,
-  ): Promise<PosixVolume> {
-    const { root, control, synced, type } = await openRoot(directory);
+  static async open(directory: string, setting: "auto" | VolumeKind, onError: OnDurabilityError): Promise<PosixVolume> {
+    return PosixVolume.on(await openRoot(directory), setting, onError);
+  }
+
+  static on({ root, control, synced, type }: Root, setting: "auto" | VolumeKind, onDurabilityError: OnDurabilityError) {
     const { kind, why } = judge(setting, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -328,18 +327,18 @@ export class PosixVolume implements Volume {
     }
   }
 
-  async copyDurably(source: Name, target: Name): Promise<void> {
+  async copyDurably(source: Name, target: Name, targetRoot: Volume = this): Promise<void> {
     // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
     // is of a plain file (I12).
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
     // The copy has the mode of its source, by which another user may let all but the owner read.
-    const opened = await unless(["EACCES"], this.openRead(target));
+    const opened = await unless(["EACCES"], targetRoot.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
-    await using copy = opened ?? (await this.openRead(target));
+    await using copy = opened ?? (await targetRoot.openRead(target));
     await copy.sync();
-    await this.syncDirectory({ at: nodePath.dirname(target.at) });
+    await targetRoot.syncDirectory({ at: nodePath.dirname(target.at) });
   }
 
   async xattrs(name: Name): Promise<Xattrs> {

@@ -4,11 +4,13 @@
  */
 import { codeOf, type Name, type Volume } from "./volume.js";
 
-type Names = Pick<Volume, "kind" | "stat" | "rename" | "link">;
+type Names = Pick<Volume, "kind" | "roots" | "stat" | "rename" | "link">;
+
+const mayRepeat = ({ kind, roots }: Names): boolean => kind === "network" || roots?.history.kind === "network";
 
 /** Renames a file or directory that no other replica would rename to `target`. Throws ENOENT only if it was removed. */
 export async function renameOnce(volume: Names, source: Name, target: Name): Promise<void> {
-  const own = volume.kind === "network" ? await volume.stat(source) : undefined;
+  const own = mayRepeat(volume) ? await volume.stat(source) : undefined;
   try {
     await volume.rename(source, target);
   } catch (error) {
@@ -21,7 +23,7 @@ export async function linkOnce(volume: Names, source: Name, target: Name): Promi
   try {
     await volume.link(source, target);
   } catch (error) {
-    if (volume.kind !== "network" || codeOf(error) !== "EEXIST") throw error;
+    if (!mayRepeat(volume) || codeOf(error) !== "EEXIST") throw error;
     const own = await volume.stat(source);
     if (!own || (await volume.stat(target))?.inode !== own.inode) throw error;
   }

@@ -6,12 +6,21 @@ import { Spares } from "./spares.js";
 import { Spender } from "./spender.js";
 import { afterSpending, isSpending, withoutReserve } from "./spending.js";
 import { threadVolumes } from "./thread.js";
-import type { Space, Volume } from "./volume.js";
+import type { Room, Space, Volume } from "./volume.js";
+import { joinRoots } from "./two-roots.js";
 
 const PRESSED = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 
+/** The reserve in one root. */
+interface Part {
+  readonly space: Space;
+  readonly spares: Spares;
+  /** False for a tree with a history root. It needs no spare for a pack. */
+  readonly hasPacks: boolean;
+}
+
 /**
- * Room that is kept for emptying a full volume (I20).
+ * Room that is kept for emptying a full volume (I20). A history root has spares of its own.
  *
  *     whole      every change may begin
  *     spending   marked work (spending.ts) has taken some of it: other changes are refused, or they would take its room
@@ -22,9 +31,11 @@ export class Reserve {
   readonly volume: Volume;
   /** The most that one step of compaction may write, so that the reserve can hold it. */
   stepBytes = Number.POSITIVE_INFINITY;
+  /** With a history root, the same for the tree, which holds the journal. */
+  journalStepBytes = Number.POSITIVE_INFINITY;
   /** Asks what the largest step would write at present. */
   readonly neededBytes = new Emitter<[], number>();
-  private readonly parts: { readonly space: Space; readonly spares: Spares } | undefined;
+  private readonly parts: Part[] = [];
   private readonly spenders = new Set<object>();
   /** Whether a spare may be missing. */
   isShort = false;
@@ -33,33 +44,55 @@ export class Reserve {
   private constructor(
     real: Volume,
     private readonly setBytes: number | undefined,
+    useless: ReadonlySet<Volume>,
   ) {
-    const space = setBytes === 0 ? undefined : real.space?.();
-    this.parts = space && { space, spares: new Spares(real, space) };
-    this.volume = this.parts ? this.behind(real, this.parts.spares) : real;
+    const reserved = (root: Volume, hasPacks: boolean): Volume => {
+      const space = setBytes === 0 || useless.has(root) ? undefined : root.space?.();
+      if (!space) return root;
+      const spares = new Spares(root, space);
+      this.parts.push({ space, spares, hasPacks });
+      return this.behind(root, spares);
+    };
+    const { roots } = real;
+    this.volume = roots
+      ? joinRoots({ ...roots, tree: reserved(roots.tree, false), history: reserved(roots.history, true) })
+      : reserved(real, true);
   }
 
   /** Makes nothing on the volume: `fill` does. */
   static async open(real: Volume, { reserveBytes }: { readonly reserveBytes?: number | undefined }): Promise<Reserve> {
     // There a reserve would let a change begin that can then be neither committed nor stopped.
-    const isUseless = reserveBytes === undefined && (await real.space?.().room())?.renamesNeedRoom === true;
-    const reserve = new Reserve(real, isUseless ? 0 : reserveBytes);
-    if (reserve.parts) reserve.stepBytes = reserveBytes ?? stepBytesOf(await reserve.parts.space.room());
+    const useless = new Set<Volume>();
+    for (const root of real.roots ? [real.roots.tree, real.roots.history] : [real])
+      if (reserveBytes === undefined && (await root.space?.().room())?.renamesNeedRoom) useless.add(root);
+    const reserve = new Reserve(real, reserveBytes, useless);
+    for (const { space, hasPacks } of reserve.parts) {
+      const stepBytes = reserveBytes ?? stepBytesOf(await space.room());
+      if (hasPacks) reserve.stepBytes = stepBytes;
+      else reserve.journalStepBytes = stepBytes;
+    }
     return reserve;
   }
 
-  /** The room outside the reserve. */
+  /** The free space for packs, outside the reserve. */
   async freeBytes(): Promise<number> {
-    return (await this.parts?.space.room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    return (await this.parts.find(({ hasPacks }) => hasPacks)?.space.room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The free space of the root that has less. */
+  async leastFreeBytes(): Promise<number> {
+    return Math.min(...(await this.rooms()).map(({ freeBytes }) => freeBytes));
+  }
+
+  private rooms(): Promise<Room[]> {
+    return Promise.all(this.parts.map(({ space }) => space.room()));
   }
 
   /** Whether the volume is full, or nearly so. */
   async isPressed(): Promise<boolean> {
-    const room = await this.parts?.space.room();
-    if (!room) return false;
-    return (
+    return (await this.rooms()).some((room) =>
       this.isShort ||
-      room.freeBytes < Math.min(this.stepBytes, PRESSED.freeBytes) ||
+      room.freeBytes < Math.min(this.stepBytes, this.journalStepBytes, PRESSED.freeBytes) ||
       room.inodesFree < PRESSED.inodesFree
     );
   }
@@ -75,16 +108,20 @@ export class Reserve {
   }
 
   private async fillNow(): Promise<void> {
-    if (!this.parts) return;
-    const room = await this.parts.space.room();
-    this.stepBytes = this.setBytes ?? stepBytesOf(room);
-    const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, Math.max(0, ...this.neededBytes.emit())));
-    this.isShort = !(await this.parts.spares.fill(slots));
+    let isShort = false;
+    for (const { space, spares, hasPacks } of this.parts) {
+      const room = await space.room();
+      if (hasPacks) this.stepBytes = this.setBytes ?? stepBytesOf(room);
+      const largeBytes = this.setBytes ?? largeBytesOf(room, Math.max(0, ...this.neededBytes.emit()));
+      const slots = slotsOf(room, largeBytes).filter(({ name }) => hasPacks || !name.startsWith("large."));
+      if (!(await spares.fill(slots))) isShort = true;
+    }
+    this.isShort = isShort;
   }
 
   /** Call this when a change found the volume full: another replica may be spending. */
   doubt(): void {
-    this.isShort = this.parts !== undefined;
+    this.isShort = this.parts.length > 0;
   }
 
   /** What a change that frees nothing has to wait for; undefined for nothing. Rejects while the reserve is in use. */

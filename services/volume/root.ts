@@ -14,7 +14,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** The descriptors of an open volume. */
-interface Root {
+export interface Root {
   readonly root: number;
   readonly control: number;
   /** `.safefile`, open for reading. */

@@ -31,7 +31,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     xattrs: (name) => use(name, () => real.xattrs(name)),
     readLink: (name) => use(name, () => real.readLink(name)),
     acl: (name) => use(name, () => real.acl(name)),
-    copyDurably: (source, target) => use(source, () => real.copyDurably(source, target)),
+    copyDurably: (source, ...to) => use(source, () => real.copyDurably(source, ...to)),
     openRead: (name) => open(name, () => real.openRead(name)),
     openFollowed: (name) => open(name, () => real.openFollowed(name)),
     rename: (source, target) =>

@@ -82,8 +82,9 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     this.parent = undefined;
   }
 
+  /** A name in the history root comes as an absolute path. */
   control(name: string): Name {
-    return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
+    return { at: name.startsWith("/proc/") ? name : `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
 
   /** The error does not say what is in the way. `Volume.locate` finds that out when the call is made again. */

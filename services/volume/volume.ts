@@ -273,7 +273,7 @@ export interface Volume {
   /** Makes the names in a directory durable. */
   syncDirectory(name: Name): Promise<void>;
   /** Copies a whole file into one that must not exist, sharing blocks where the file system can; durable on return. */
-  copyDurably(source: Name, target: Name): Promise<void>;
+  copyDurably(source: Name, target: Name, targetRoot?: Volume): Promise<void>;
   /** The extended attributes of a plain file whose names start with "user."; none where the file system has none. */
   xattrs(name: Name): Promise<Xattrs>;
   /** True if one call shows that `xattrs` and `acl` would find nothing. */
@@ -363,6 +363,9 @@ export class NotPlainError extends Error {
 
 /** The directory cannot be a volume; the sentence says why. */
 export class VolumeRefusedError extends Error {}
+
+/** The history root cannot be used, or does not belong to the tree. The message says what to do. */
+export class HistoryRootError extends VolumeRefusedError {}
 
 export function ignoreNotPlain(error: unknown): undefined {
   if (!(error instanceof NotPlainError)) throw error;

@@ -18,6 +18,7 @@ import { PATHS } from "./paths.js";
 import { RedisServers } from "./redis-servers.js";
 import { Replica } from "./replica.js";
 import { Scheduler } from "./scheduler.js";
+import { HistoryDisk } from "./history-disk.js";
 
 const STEPS_MAX = 30_000;
 /** The share of the seeds in which replicas compact, retire batons and upgrade. Such a run is several times as long. */
@@ -51,7 +52,7 @@ const CONFIG: Config = {
 
 export class Violation extends Error {}
 
-/** Replicas over one disk and their Redis servers, with everything that goes wrong around them. */
+/** Replicas over one or two disks and their Redis servers, with everything that goes wrong around them. */
 export class Simulation {
   readonly random: () => number;
   readonly scheduler: Scheduler;
@@ -62,6 +63,7 @@ export class Simulation {
   readonly happened = new Map<string, number>();
   readonly slots: (Replica | undefined)[] = [];
   disk: FakeDisk;
+  readonly historyDisk: HistoryDisk | undefined;
   /** No more mishaps happen. */
   isCalm = false;
   isQuick = false;
@@ -98,6 +100,7 @@ export class Simulation {
     this.format = this.chance(this.compacts ? 0.3 : 0.15) ? 2 : 3;
     this.redis = new RedisServers(this);
     this.disk = new FakeDisk(this.flavour, () => this.scheduler.nowMs);
+    this.historyDisk = process.env.DISKS === "2" ? new HistoryDisk(this) : undefined;
     this.mishaps = new Mishaps(this);
   }
 
@@ -209,10 +212,11 @@ export class Simulation {
       this.note(`${actor.name} ${url} ${command}`);
       if (this.isRedisAway || this.redis.isAway(url, slot)) throw new Error("Connection is closed.");
     };
-    const volume = new FakeVolume(this.disk, this.kind, bootId, meddling);
+    const fake = new FakeVolume(this.disk, this.kind, bootId, meddling);
+    const tree = this.kind === "network" ? withoutStaleNames(fake) : fake;
     replica = new Replica(slot, {
       actor,
-      volume: this.kind === "network" ? withoutStaleNames(volume) : volume,
+      volume: this.historyDisk?.join(tree, meddling) ?? tree,
       redis: this.redis.byUrl,
       isOld: this.redis.startsOldReplica(),
       indexMoved: () => this.count("index moved"),
@@ -241,6 +245,7 @@ export class Simulation {
         if (error instanceof assert.AssertionError || error instanceof TypeError || (isDamage(error) && !isTrue))
           this.fail(error);
         this.judgeStale(error);
+        this.historyDisk?.judge(error);
         this.count(`warned: ${what.replace(/ [0-9A-Z]{26}/, "")}`);
         this.note(`${actor.name} warns: ${what}: ${String(error)}`);
       },
@@ -256,6 +261,7 @@ export class Simulation {
       (error: unknown) => {
         this.note(`${actor.name} does not start: ${String(error)}`);
         this.count("start failed");
+        this.historyDisk?.judge(error);
         this.kill(started);
       },
     );
@@ -362,6 +368,7 @@ export class Simulation {
     this.isCalm = true;
     this.isRedisAway = false;
     this.disk.isFull = false;
+    if (this.historyDisk) this.historyDisk.disk.isFull = false;
     for (const { ground } of this.alive) if (ground.actor.state === "paused") ground.actor.state = "running";
   }
 }

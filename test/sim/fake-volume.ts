@@ -57,6 +57,8 @@ export class FakeVolume implements Volume {
     readonly kind: "local" | "network",
     readonly bootId: string,
     private readonly meddling: Meddling = UNDISTURBED,
+    /** Tells its control names from those of another disk. */
+    private readonly prefix = "",
   ) {}
 
   /** Makes one system call. */
@@ -105,7 +107,7 @@ export class FakeVolume implements Volume {
   }
 
   control(name: string): Name {
-    const fake: FakeName = { at: name, from: this.disk.control, parts: name.split("/") };
+    const fake: FakeName = { at: this.prefix + name, from: this.disk.control, parts: name.split("/") };
     return fake;
   }
 
@@ -320,7 +322,9 @@ export class FakeVolume implements Volume {
     await this.flush(name.at, sync, () => undefined);
   }
 
-  async copyDurably(source: Name, target: Name): Promise<void> {
+  async copyDurably(source: Name, target: Name, targetRoot?: Volume): Promise<void> {
+    // A name leads to its file through any fake disk.
+    if (targetRoot) return await targetRoot.copyDurably(source, target);
     const from = await this.plainFile(source);
     const copy = await this.step("create", target.at, () => this.disk.createFile(this.place(target), from.rights.mode));
     const handle = new FakeHandle(this, copy, true, target.at);

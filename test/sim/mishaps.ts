@@ -114,7 +114,7 @@ export class Mishaps {
       });
     }
     if (!this.world.disk.isFull && this.strikes("full", "volume full")) {
-      const { disk } = this.world;
+      const { disk } = this.world.historyDisk && this.world.chance(0.5) ? this.world.historyDisk : this.world;
       disk.isFull = true;
       this.world.later(this.world.random() * 2000, () => {
         disk.isFull = false;
@@ -137,6 +137,7 @@ export class Mishaps {
 
   /** Cuts the power of all hosts. They start again a little later. */
   cut(): void {
+    if (this.world.historyDisk?.cut() === "history") return;
     this.world.happen("power cut");
     if (
       this.world.kind === "local" &&

@@ -12,7 +12,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
 import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
-import type { FakeVolume } from "./fake-volume.js";
+import type { Volume } from "../../services/volume/volume.js";
 import type { Actor } from "./scheduler.js";
 
 const CHECKPOINT_CHANCE = 0.3;
@@ -22,7 +22,7 @@ const CAPTURE_CHANCE = 0.3;
 /** The surroundings of a simulated replica. */
 export interface Ground {
   readonly actor: Actor;
-  readonly volume: FakeVolume;
+  readonly volume: Volume;
   /** The Redis servers, by their URLs. */
   readonly redis: ReadonlyMap<string, FakeRedis>;
   redisMeddling(url: string): RedisMeddling;

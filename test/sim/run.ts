@@ -32,7 +32,8 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   const restore = world.scheduler.install();
   let violation: string | undefined;
   try {
-    await openFormat(new FakeVolume(world.disk, world.kind, "first"), world.format);
+    const tree = new FakeVolume(world.disk, world.kind, "first");
+    await openFormat(world.historyDisk?.join(tree) ?? tree, world.format);
     world.disk.syncAll();
     world.watch();
     await live(world);

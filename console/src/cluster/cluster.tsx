@@ -182,6 +182,9 @@ function Volume({ volume }: { volume: VolumeReport }) {
       <div class="padded">
         <progress aria-label="Used space" max={Number(bytesTotal)} value={Number(bytesTotal - bytesFree)} />
         {reachable && `${bytes(bytesFree)} of ${bytes(bytesTotal)} free, on ${fileSystem}`}
+        {volume.historyBytesTotal > 0 && (
+          <small>{`History root: ${bytes(volume.historyBytesFree)} of ${bytes(volume.historyBytesTotal)} free`}</small>
+        )}
         <small>
           {volume.countTime
             ? `${counted(paths, "path")} · ${counted(revisions, "revision")} of ${bytes(logicalBytes)}, stored in ${bytes(storeBytes)}`

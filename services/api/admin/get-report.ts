@@ -37,6 +37,8 @@ export const getReport =
         readOnly: fileSystem?.isReadOnly,
         bytesTotal: toInt64(fileSystem?.sizeBytes),
         bytesFree: toInt64(fileSystem?.freeBytes),
+        historyBytesTotal: toInt64(fileSystem?.history?.sizeBytes),
+        historyBytesFree: toInt64(fileSystem?.history?.freeBytes),
         paths: toInt64(backup?.value.paths),
         revisions: toInt64(backup?.value.revisions),
         storeBytes: toInt64(backup?.value.storedBytes),

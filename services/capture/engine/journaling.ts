@@ -20,6 +20,7 @@ import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
+import { inHistory } from "../../volume/history-root.js";
 
 /** The paths of one operation. Their writers wait for it. */
 const PATHS_MAX = 64;
@@ -121,7 +122,7 @@ export class Journaling {
     if (!isLarge && !(takesUnsteady && verdict === "left out" && looked?.is === "changing")) return;
     const { sizeBytes = 0 } = (looked?.is === "entry" ? looked : item.walked)?.stat ?? {};
     // If this replica dies here, the end of its incarnation removes the file.
-    const name = volume.control(`fenced/${incarnation.nextOperation()}.capture`);
+    const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
     this.copies.set(item, { name });
     const sink = async (bytes: Uint8Array, position: number): Promise<void> => {

@@ -5,6 +5,7 @@ import { readHandle } from "../../storage/objects/store.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { assertRoom } from "./room.js";
+import { inHistory } from "../../volume/history-root.js";
 
 /** It writes to its file when so much waits in memory. */
 const HELD_BYTES_MAX = 2 * 1024 * 1024;
@@ -32,7 +33,7 @@ export class Spool implements AsyncDisposable {
     await assertRoom(volume, all.length, this.path);
     if (!this.file) {
       // If this replica dies here, the end of its incarnation removes the file.
-      const name = volume.control(`fenced/${incarnation.nextOperation()}.capture`);
+      const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
       this.file = { name, handle: await volume.create(name) };
     }
     await this.file.handle.write(all, this.writtenBytes);

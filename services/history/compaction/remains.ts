@@ -8,6 +8,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { inHistory, shownName } from "../../volume/history-root.js";
 
 /**
  * Keeps for a person what is left of the lost records of a journal, and reports them. They lie after `at`, and before the
@@ -35,7 +36,8 @@ export async function keepRemains(
 export async function keepUnrecorded(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<void> {
   const kept = await keepObjects(dependencies.volume, unrecordedOf(dependencies, incarnation));
   if (kept.length === 0) return;
-  const message = `The journal ${incarnation} has lost records of committed changes. Their contents may be in ${kept[0]}${andMore(kept.length)}, which .safefile/${FOUND}/ keeps. Run \`safefile verify\`.`;
+  const found = shownName(dependencies.volume, inHistory(dependencies.volume, FOUND));
+  const message = `The journal ${incarnation} has lost records of committed changes. Their contents may be in ${kept[0]}${andMore(kept.length)}, which ${found}/ keeps. Run \`safefile verify\`.`;
   dependencies.warn("files were moved to found/", new DoubtError(message));
 }
 

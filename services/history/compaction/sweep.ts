@@ -23,6 +23,7 @@ import { hasLostEnd } from "./lost-ends.js";
 import { Redundancy } from "./redundancy.js";
 import { keepUnrecorded } from "./remains.js";
 import { draftsUnderWay, isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
+import { inEachRoot } from "../../volume/history-root.js";
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
 
@@ -59,7 +60,7 @@ export class Sweep {
     await this.removeJournals(manifest, redundancy);
     await this.removeObjects(manifest, redundancy);
     this.before = manifest;
-    await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
+    for (const fenced of inEachRoot(this.dependencies.volume, "fenced")) await this.remove(fenced, (each) => this.isOfClosed(each.split(".")[0]));
     await this.remove(TREES, (each) => this.isDeadWorkplace(each));
     await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;

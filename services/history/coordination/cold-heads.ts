@@ -16,6 +16,7 @@ import { claimAt, isClaimed } from "../manifest/tree-claim.js";
 import type { Archive } from "../store/archive.js";
 import { endPause } from "./barrier.js";
 import { declineOffer, isOffered } from "./offer.js";
+import { threadVolumes } from "../../volume/thread.js";
 
 /** The longest that the upgrade holds changes back, also if its replica dies. */
 export const PAUSE_MS_MAX = 10_000;
@@ -119,9 +120,18 @@ export class ColdHeads implements ColdPaths {
     const { manifests } = this.archive;
     const { name, manifest } = manifests.known;
     if (name !== this.durableName || isOffered(manifest, path) || isClaimed(manifest, path)) return undefined;
+    const witness = this.forLane(batonOfManifest(name));
+    if (witness === undefined) return undefined;
     // `headForWriter` meets the same failure, and reports it.
     const head = await this.headOf(path).catch(() => undefined);
-    return head && manifests.known.name === name ? { ...head, witness: batonOfManifest(name) } : undefined;
+    return head && manifests.known.name === name ? { ...head, witness } : undefined;
+  }
+
+  /** The volume's thread knows only `.safefile`, and cannot get past the caches of a network file system. */
+  private forLane(name: string): string | undefined {
+    const { volume } = this;
+    if (volume.roots?.history.kind === "network") return undefined;
+    return volume.roots && threadVolumes.has(volume) ? volume.control(name).at : name;
   }
 
   mayBePacked(operation: OperationId): boolean {

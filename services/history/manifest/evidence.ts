@@ -24,6 +24,7 @@ export async function leastOf(volume: Volume): Promise<{ epoch: number; generati
 
 /** Throws ManifestLostError if the manifest is missing or out of date. `manifests` then refuses it from there on. */
 export async function assertCurrent(volume: Volume, manifests: Manifests): Promise<void> {
+  if (volume.roots) await new Witness(volume).assertTreeIsCurrent();
   // The evidence comes first: another replica may replace the manifest meanwhile.
   const least = await leastOf(volume);
   const wasServed = !manifests.known.name && (await hadManifest(volume));

@@ -11,6 +11,7 @@ import { treesFreed, withDue } from "./due.js";
 import { spoilsInstant } from "./keeping.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 import { ManifestLostError, Witness } from "./witness.js";
+import { inHistory } from "../../volume/history-root.js";
 
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
@@ -124,7 +125,7 @@ export class Manifests {
     const { volume } = this;
     const operation = this.nextOperation();
     // If this replica dies here, the end of its incarnation removes the draft.
-    const draft = `fenced/${operation}.history`;
+    const draft = inHistory(volume, `fenced/${operation}.history`);
     const name = `1.${operation}`;
     try {
       for (const each of [draft, `${draft}/manifests`, `${draft}/packs`])
@@ -133,7 +134,7 @@ export class Manifests {
       await volume.createWith(volume.control(`${draft}/${BATON}${name}`), BATON_TEXT, true);
       await this.sync(draft);
       await succeeded(renameOnce(volume, volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
-      await this.sync(".", "fenced");
+      await this.sync(".", inHistory(volume, "fenced"));
       await new Witness(volume).note(1);
     } finally {
       await removeTree(volume, draft);
@@ -179,6 +180,7 @@ export class Manifests {
         if (spoils && mayWait) return "waits";
         const next =
           changed && withDue(spoils ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
+        if (next && this.volume.roots) await new Witness(this.volume).assertTreeIsCurrent();
         // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
         if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
@@ -251,6 +253,7 @@ export class Manifests {
   }
 
   private async sync(...directories: string[]): Promise<void> {
-    for (const directory of directories) await this.volume.syncDirectory(this.volume.control(directory));
+    const { volume } = this;
+    for (const each of directories) await volume.syncDirectory(volume.control(each === "." ? inHistory(volume, ".") : each));
   }
 }

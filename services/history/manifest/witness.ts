@@ -3,6 +3,8 @@ import { isFull } from "../../volume/spending.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;
+/** A listing beside a rename may show only an older witness. */
+const LOOKS_MAX = 5;
 
 /**
  * The manifest is missing, or older than other files prove it to be. That is no damage to pass over: it would give paths
@@ -15,31 +17,65 @@ export class ManifestLostError extends VolumeUnavailableError {
   }
 }
 
+/** The batons and journals of such a tree would give paths wrong heads (I19). */
+export class OutdatedTreeError extends VolumeUnavailableError {
+  constructor() {
+    const advice = "stop all replicas and start one, which names the command that brings the volume back";
+    super(undefined, "The volume's .safefile is older than its history root.", {}, advice);
+  }
+}
+
 /**
  * `witness.<epoch>` says that a manifest of that epoch has counted. It lies outside `history/`, so it shows when that
  * directory is lost or comes back from a backup. It may lag, and is never ahead.
+ *
+ * A history root has a second witness, which is raised only when that of the tree is durable. So it shows when `.safefile`
+ * comes back from a backup.
  */
 export class Witness {
   constructor(private readonly volume: Volume) {}
 
   /** 0 without a witness. */
   async epoch(): Promise<number> {
-    return (await this.epochs())[0] ?? 0;
+    const { volume } = this;
+    return Math.max(0, ...(await epochsIn(volume)), ...(volume.roots ? await epochsIn(volume.roots.history) : []));
+  }
+
+  async isTreeOutdated(): Promise<boolean> {
+    const { roots } = this.volume;
+    if (!roots) return false;
+    const [least = 0] = await epochsIn(roots.history);
+    for (let look = 0; look < LOOKS_MAX; look++) {
+      // A missing witness proves nothing: tools that tidy up delete empty files.
+      const [epoch = least] = await epochsIn(roots.tree);
+      if (epoch >= least) return false;
+    }
+    return true;
+  }
+
+  async assertTreeIsCurrent(): Promise<void> {
+    if (await this.isTreeOutdated()) throw new OutdatedTreeError();
   }
 
   /** The manifest of `epoch` must be durable. Without room the witness lags, so that a full volume can be pruned. */
   async note(epoch: number): Promise<void> {
+    const { roots } = this.volume;
+    // To raise the witness of an outdated tree would hide that.
+    if (roots && (await this.isTreeOutdated())) return;
     try {
-      await this.raise(epoch);
+      await raise(this.volume, epoch);
+      if (!roots) return;
+      await roots.tree.syncDirectory(roots.tree.control("."));
+      await raise(roots.history, epoch);
     } catch (error) {
       if (!isFull(error)) throw error;
     }
   }
+}
 
-  private async raise(epoch: number): Promise<void> {
-    const { volume } = this;
+async function raise(volume: Volume, epoch: number): Promise<void> {
     const nameOf = (each: number) => volume.control(`witness.${each}`);
-    const [newest = 0, ...older] = await this.epochs();
+    const [newest = 0, ...older] = await epochsIn(volume);
     if (newest >= epoch) return;
     const isMoved = newest > 0 && (await succeeded(volume.rename(nameOf(newest), nameOf(epoch)), ["ENOENT"]));
     if (!isMoved) await succeeded(volume.createWith(nameOf(epoch), "", false), ["EEXIST"]);
@@ -47,8 +83,7 @@ export class Witness {
   }
 
   /** Highest first. There are several after two replicas have raised it at once. */
-  private async epochs(): Promise<number[]> {
-    const names = (await this.volume.list(this.volume.control("."))) ?? [];
+  async function epochsIn(volume: Volume): Promise<number[]> {
+    const names = (await volume.list(volume.control("."))) ?? [];
     return names.flatMap((name) => WITNESS.exec(name)?.slice(1).map(Number) ?? []).sort((left, right) => right - left);
-  }
 }

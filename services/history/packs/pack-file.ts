@@ -19,6 +19,7 @@ import {
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
 import { asKey } from "./table.js";
 import { giveUp, inline } from "./work.js";
+import { historyOf } from "../../volume/history-root.js";
 
 /** A block up to this size is decompressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;
@@ -156,7 +157,7 @@ export class PackFile {
   private stored({ offset, length }: Block): Promise<Buffer> {
     const { volume } = this.dependencies;
     // One call in the place of three, which is most of what a lookup costs. A network volume would pass its caches by.
-    if (volume.kind === "local" && length <= PIECE_BYTES_MAX)
+    if (historyOf(volume).kind === "local" && length <= PIECE_BYTES_MAX)
       return onFile(volume, this.ref, async (file) => asBuffer(await volume.readPiece(file, length, offset)));
     return withFile(volume, this.ref, (handle) => readAt(handle, offset, length));
   }

@@ -12,10 +12,12 @@ import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";
 import type { Named } from "./selection.js";
+import { inEachRoot, shownName } from "../../volume/history-root.js";
 
 /** The names that hold what nothing reads any more, and only a person may remove. */
 export async function keptForPeople({ volume }: HistoryDependencies, manifest: Manifest): Promise<string[]> {
-  const names = (await volume.list(volume.control("found")))?.length ? ["found"] : [];
+  const names: string[] = [];
+  for (const found of inEachRoot(volume, "found")) if ((await volume.list(volume.control(found)))?.length) names.push(found);
   for (const name of manifest.keptForRepair) if (await volume.stat(volume.control(name))) names.push(name);
   return names;
 }
@@ -85,6 +87,6 @@ export async function transfersOf({ volume }: HistoryDependencies): Promise<stri
   const warnings: string[] = [];
   for (const directory of ["uploads", "imports"])
     if ((await volume.list(volume.control(directory)))?.length)
-      warnings.push(`The ${directory} in .safefile/${directory}/ were not searched. They go when they end.`);
+      warnings.push(`The ${directory} in ${shownName(volume, directory)}/ were not searched. They go when they end.`);
   return warnings;
 }

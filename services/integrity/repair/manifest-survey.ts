@@ -6,6 +6,7 @@ import { FOUND } from "../../storage/protocol/found.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed, readAll } from "./files.js";
 import { RepairRefusedError } from "./report.js";
+import { inHistory } from "../../volume/history-root.js";
 
 const MANIFEST = /(?:^|history\.manifests\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+)(?:\.copy)?$/;
 
@@ -33,7 +34,7 @@ const newestFirst = (left: string, right: string): number => numberOf(right) - n
 export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
   const byName = new Map<string, SoundManifest>();
   const written: string[] = [];
-  for (const directory of [MANIFESTS, FOUND])
+  for (const directory of [MANIFESTS, inHistory(volume, FOUND)])
     for (const leaf of await listed(volume, directory)) {
       const [, name] = MANIFEST.exec(leaf) ?? [];
       if (!name) continue;

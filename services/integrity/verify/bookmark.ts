@@ -5,6 +5,7 @@ import { readWhole } from "../../volume/stale-names.js";
 import { succeeded } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
 import type { VerifyDependencies } from "./scope.js";
+import { inHistory } from "../../volume/history-root.js";
 
 const NAME = "verification";
 
@@ -39,7 +40,7 @@ export async function readBookmark({ volume }: VerifyDependencies): Promise<Book
 }
 
 export async function writeBookmark({ volume, incarnation }: VerifyDependencies, bookmark: Bookmark): Promise<void> {
-  const draft = volume.control(`fenced/${incarnation.nextOperation()}.${NAME}`);
+  const draft = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.${NAME}`));
   try {
     await volume.createWith(draft, `${JSON.stringify(bookmark)}\n`, false);
     await renameOnce(volume, draft, volume.control(NAME));

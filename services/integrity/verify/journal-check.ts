@@ -13,6 +13,7 @@ import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
 import type { VerifyContext } from "./loan-check.js";
 import { bytesOf, GONE, isUnreadable, matches } from "./scope.js";
+import { inHistory } from "../../volume/history-root.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;
@@ -109,7 +110,7 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
 async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: ContentReader): Promise<boolean> {
   const { volume } = scope;
   // If this replica dies here, the end of its incarnation removes the draft.
-  const draft = volume.control(`fenced/${scope.incarnation.nextOperation()}.object`);
+  const draft = volume.control(inHistory(volume, `fenced/${scope.incarnation.nextOperation()}.object`));
   const shard = volume.control(storeName.slice(0, storeName.lastIndexOf("/")));
   const fill = async (): Promise<void> => {
     await using handle = await volume.create(draft);

@@ -14,6 +14,7 @@ import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
 import { pathsOf } from "./changes.js";
 import { type CallEntry, type Coverage, decodeEntry, hashOf, recoveredChainOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, readSegment } from "./segment.js";
+import { inHistory } from "../../volume/history-root.js";
 
 /** The journal does not name the RPC. These are the usual ones for each kind of change. */
 const METHODS: Readonly<Record<ChangeKind, string>> = {
@@ -168,7 +169,7 @@ export class Completion {
   private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
     const { volume } = this.catalog;
     // If this replica dies here, the end of its incarnation removes the draft.
-    const draft = `fenced/${this.history.journals.incarnation}.audit`;
+    const draft = inHistory(volume, `fenced/${this.history.journals.incarnation}.audit`);
     await removeTree(volume, draft);
     {
       await using writer = new ChainWriter(volume, chain, this.limits, draft);

@@ -31,6 +31,10 @@ export function exportState(sources: Sources): void {
     if (!found) return;
     observe("volumeSize", found.value.sizeBytes);
     observe("volumeFree", found.value.freeBytes);
+    const { history } = found.value;
+    if (!history) return;
+    observe("volumeSize", history.sizeBytes, { root: "history" });
+    observe("volumeFree", history.freeBytes, { root: "history" });
   });
   onExport(async (observe) => {
     const found = await sources.backupBytes.read();

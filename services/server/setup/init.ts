@@ -30,6 +30,7 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
     write(plan, account, aws, files);
     checkReadable(account, layout.at("settings"));
     said.push(...prepare(volume, 0o755, account, files));
+    if (plan.history !== undefined) said.push(...prepare(plan.history, 0o700, account, files));
     if (mirrorDirectory !== undefined) said.push(...prepare(mirrorDirectory, 0o700, account, files));
     files.flush();
   } catch (error) {
@@ -99,7 +100,7 @@ function checkReadable(account: Account, file: string): void {
   );
 }
 
-/** Makes the directory of the volume or the mirror ready for the replicas. It never changes the owner of users' files. */
+/** Makes the directory of the volume, its history or its mirror ready for the replicas. It never changes the owner of users' files. */
 function prepare(directory: string, mode: number, account: Account, files: NewFiles): string[] {
   const { name, uid, gid } = account;
   const mayUse = (): boolean => (["read", "write", "execute"] as const).every((right) => account.may(right, directory));
@@ -139,16 +140,28 @@ function linkProfile({ layout }: Plan): { readonly said: string; readonly words:
   }
 }
 
+function historyWarnings({ layout, volume, mirrorDirectory }: Plan, history: string): string[] {
+  const found: string[] = [];
+  for (const [what, other] of Object.entries({ volume, mirror: mirrorDirectory }))
+    if (other !== undefined && statSync(other).dev === statSync(history).dev)
+      found.push(`The history is on the file system of the ${what}, so one broken disk takes both. Is a mount missing?`);
+  const move = `safefile-server move-history --config ${shellWord(layout.at("settings"))}`;
+  if (existsSync(path.join(volume, ".safefile/history")))
+    found.push(`The volume has its history in .safefile. Before you start the replicas, run \`${move}\`.`);
+  return found;
+}
+
 function warnings(plan: Plan): string[] {
-  const { layout, volume, mirrorUrl, mirrorDirectory, server } = plan;
+  const { layout, volume, history, mirrorUrl, mirrorDirectory, server } = plan;
   const found: string[] = [];
   if (mirrorUrl === undefined)
     found.push(
-      `There is no mirror, so the history is lost with the volume. Set mirrorUrl in ${layout.at("settings")}.`,
+      `There is no mirror, so the history is lost with ${history ?? "the volume"}. Set mirrorUrl in ${layout.at("settings")}.`,
     );
   else if (mirrorDirectory !== undefined && statSync(mirrorDirectory).dev === statSync(volume).dev)
     found.push("The mirror is on the file system of the volume, so one broken disk takes both. Is a mount missing?");
-  const written = [volume, ...(mirrorDirectory === undefined ? [] : [mirrorDirectory])];
+  if (history !== undefined) found.push(...historyWarnings(plan, history));
+  const written = [volume, history, mirrorDirectory].filter((each) => each !== undefined);
   for (const each of [layout.directory, ...server, ...written].filter((place) => HIDDEN.test(place)))
     found.push(`The units hide ${each} from the replicas. Take PrivateTmp out of them.`);
   for (const each of written.filter((place) => READ_ONLY.test(place)))

@@ -18,6 +18,7 @@ export interface InitFlags {
   readonly data: string;
   readonly replicas: string;
   readonly metrics: string;
+  readonly history?: string;
   readonly mirror?: string;
   readonly host?: string;
   readonly user?: string;
@@ -28,6 +29,7 @@ export interface InitFlags {
 export interface Plan {
   readonly layout: Layout;
   readonly volume: string;
+  readonly history: string | undefined;
   readonly mirrorUrl: string | undefined;
   readonly mirrorDirectory: string | undefined;
   /** Other hosts call the first one. */
@@ -48,12 +50,13 @@ const REPLICAS_MAX = 16;
 export function planOf(directory: string, flags: InitFlags): Plan {
   const layout = new Layout(directory);
   const volume = path.resolve(flags.data);
+  const history = flags.history === undefined ? undefined : path.resolve(flags.history);
   checkUnused(layout);
   const problem = mirrorProblem({ mirrorUrl: flags.mirror, volumeRoot: volume });
   if (problem) throw new StartError(`--mirror ${problem}.`);
   const mirror = flags.mirror === undefined ? undefined : parseMirrorUrl(flags.mirror);
   const mirrorDirectory = mirror?.kind === "directory" ? mirror.directory : undefined;
-  checkApart(Object.entries({ DIR: layout.directory, "--data": volume, "--mirror": mirrorDirectory }));
+  checkApart(Object.entries({ DIR: layout.directory, "--data": volume, "--history": history, "--mirror": mirrorDirectory }));
   const replicas = replicasOf(flags);
   const { host, port } = hostAndPortOf(replicas[0]!.listen);
   const listening = WILDCARDS.includes(host) ? [] : [host];
@@ -66,7 +69,7 @@ export function planOf(directory: string, flags: InitFlags): Plan {
   const urls = flags.redis ?? `redis://127.0.0.1:${redis?.port}`;
   const { redisUrls } = loadConfig({ SAFEFILE_CONFIG: "/dev/null", SAFEFILE_REDIS_URLS: urls });
   return {
-    ...{ layout, volume, mirrorUrl: flags.mirror, mirrorDirectory, replicas, redis, redisUrls, ...programs() },
+    ...{ layout, volume, history, mirrorUrl: flags.mirror, mirrorDirectory, replicas, redis, redisUrls, ...programs() },
     hosts: [first, ...others, ...listening, "localhost", "127.0.0.1", "::1"],
   };
 }

@@ -12,9 +12,10 @@ const REDIS_RIGHTS =
 
 const yaml = (value: object): string => stringify(value, { lineWidth: 0 });
 
-export const settingsText = ({ layout, volume, mirrorUrl, redis, redisUrls }: Plan): string =>
+export const settingsText = ({ layout, volume, history, mirrorUrl, redis, redisUrls }: Plan): string =>
   `# The settings of all replicas. Each one's addresses are in its unit. Restart the replicas after a change.\n${yaml({
     volumeRoot: volume,
+    historyRoot: history,
     mirrorUrl,
     tlsCertFile: layout.at("certificate"),
     tlsKeyFile: layout.at("key"),

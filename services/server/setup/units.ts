@@ -25,6 +25,9 @@ const word = (text: string): string =>
 const line = (...words: string[]): string =>
   words.map((each, at) => word(at === 0 ? each : each.replaceAll("$", () => "$$"))).join(" ");
 
+const mounts = (volume: string, history: string | undefined): string =>
+  history === undefined ? word(volume) : `${word(volume)} ${word(history)}`;
+
 /** The units by the ends of their names. `user` runs the replicas, and `owner` may read the authority's key. */
 export function unitsOf(plan: Plan, user: string, owner: string): Map<string, string> {
   const units = new Map(plan.replicas.map((each, at) => [`${at + 1}.service`, replica(plan, user, at + 1, each)]));
@@ -36,13 +39,13 @@ export function unitsOf(plan: Plan, user: string, owner: string): Map<string, st
 }
 
 function replica(plan: Plan, user: string, number: number, { listen, metrics }: ReplicaAddresses): string {
-  const { layout, volume, server, command } = plan;
+  const { layout, volume, history, server, command } = plan;
   const before = ["network-online.target", `${layout.name}-recover.service`];
   if (plan.redis) before.push(`${layout.name}-redis.service`);
   return `[Unit]
 Description=Safefile replica ${number}
 # Without this, a replica could serve the empty mount point.
-RequiresMountsFor=${word(volume)}
+RequiresMountsFor=${mounts(volume, history)}
 Wants=${before.join(" ")}
 After=${before.join(" ")}
 
@@ -90,10 +93,10 @@ ${SANDBOX}
 
 ${AT_BOOT}`;
 
-const recover = ({ layout, volume, server }: Plan, user: string): string => `[Unit]
+const recover = ({ layout, volume, history, server }: Plan, user: string): string => `[Unit]
 Description=Recover the Safefile volume after a power cut
 # An empty mount point would count as nothing to recover.
-RequiresMountsFor=${word(volume)}
+RequiresMountsFor=${mounts(volume, history)}
 
 [Service]
 Type=oneshot

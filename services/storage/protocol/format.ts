@@ -1,9 +1,10 @@
 import { ulid } from "ulid";
 import { z } from "zod";
 import { renameOnce } from "../../volume/repeats.js";
-import { succeeded, type Volume } from "../../volume/volume.js";
+import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { Layout } from "./staging.js";
+import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 
 /** `.safefile/format`: what the volume is, and which version of this software may write to it. */
 const Format = z.strictObject({
@@ -20,7 +21,11 @@ export const UPGRADED = "upgraded";
 export const SPREAD_STAGING = "spread-staging";
 /** The history holds something that version 0.3.0 would misread or drop (old-formats/exact-trees.ts). */
 export const EXACT_TREES = "exact-trees";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES];
+/** The history lies outside `.safefile`. A version that does not know that would take it for lost. */
+export const HISTORY_ROOT = "history-root";
+export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, HISTORY_ROOT];
+/** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
+export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
 export const REBUILDING = "rebuilding";
 
@@ -92,8 +97,13 @@ export async function createFormat(volume: Volume, version: number, more: readon
   const name = volume.control("format");
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...more];
   const format: Format = { volumeId: ulid(), version, features };
+  if (volume.roots) {
+    // The mark is durable first: a format without it means that the history root is not mounted.
+    format.volumeId = await createHistoryMark(volume.roots, format.volumeId);
+    features.push(HISTORY_ROOT);
+  }
   // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
-  const draft = volume.control(`format.${format.volumeId}`);
+  const draft = volume.control(`format.${volume.roots ? ulid() : format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
   // link(2) answers EPERM on a file system without hard links.
   const hasLinks = await succeeded(succeeded(volume.link(draft, name), ["EEXIST"]), [
@@ -113,7 +123,11 @@ export async function createFormat(volume: Volume, version: number, more: readon
 /** Gives a copy of a volume an id of its own, durably. Older packs keep the id in their headers. */
 export async function changeVolumeId(volume: Volume, volumeId: string): Promise<void> {
   const format = await openFormat(volume);
-  if (format.volumeId !== volumeId) await writeFormat(volume, { ...format, volumeId });
+  if (format.volumeId === volumeId) return;
+  // The history root accepts both ids meanwhile, so the two match after a crash at any step.
+  if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId, formerId: format.volumeId });
+  await writeFormat(volume, { ...format, volumeId });
+  if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId });
 }
 
 /** Replaces the file, or makes it, durably. */
@@ -147,6 +161,10 @@ export function parseFormat(text: string): Format {
 export function checkFormat(text: string): Format {
   const format = parseFormat(text);
   if (format.features.includes(REBUILDING)) throw new UnfinishedRebuildError();
+  if (format.features.includes(MOVING_HISTORY))
+    throw new HistoryRootError(
+      "A move of the history is under way, or was interrupted. Let `safefile-server move-history` end, or run it again.",
+    );
   if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
       `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,

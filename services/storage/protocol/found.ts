@@ -1,5 +1,6 @@
 import { ulid } from "ulid";
 import { succeeded, type Volume } from "../../volume/volume.js";
+import { inRootOf, withinRoot } from "../../volume/history-root.js";
 
 /** Files that may be the only copy of something. The service never removes them (I19). */
 export const FOUND = "found";
@@ -12,26 +13,28 @@ export class DoubtError extends Error {
 /** What another program wrote to a file at the moment of its replacement lies in `found/`. Nothing stored is damaged. */
 export class SetAsideError extends DoubtError {}
 
-/** Moves a control name to `found/`, durably, and returns its name there; undefined if it is gone already. */
+/** Moves a control name to `found/` of its root, durably, and returns its name there; undefined if it is gone already. */
 export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
-  await makeFound(volume);
+  const found = inRootOf(volume, name, FOUND);
+  await makeFound(volume, found);
   // The same name may come twice, and a rename would replace the first.
-  const kept = `${FOUND}/${ulid()}.${name.replaceAll("/", ".")}`;
+  const kept = `${found}/${ulid()}.${withinRoot(name).replaceAll("/", ".")}`;
   if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT"]))) return undefined;
-  await volume.syncDirectory(volume.control(FOUND));
+  await volume.syncDirectory(volume.control(found));
   return kept;
 }
 
-/** Gives files that are still in use a second name in `found/`, durably. Returns those that had none yet. */
+/** Gives files of one root that are still in use a second name in `found/`, durably. Returns those that had none yet. */
 export async function linkFound(volume: Volume, names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
-  await makeFound(volume);
+  const found = inRootOf(volume, names[0]!, FOUND);
+  await makeFound(volume, found);
   const added: string[] = [];
   for (const name of names) {
-    const linked = volume.link(volume.control(name), volume.control(`${FOUND}/${name.replaceAll("/", ".")}`));
+    const linked = volume.link(volume.control(name), volume.control(`${found}/${name.replaceAll("/", ".")}`));
     if (await succeeded(linked, ["EEXIST", "ENOENT"])) added.push(name);
   }
-  await volume.syncDirectory(volume.control(FOUND));
+  await volume.syncDirectory(volume.control(found));
   return added;
 }
 
@@ -43,7 +46,7 @@ export async function noteFound(volume: Volume, name: string): Promise<void> {
 }
 
 /** Durably, also if it is there: other code makes it without a flush, and so may a replica that dies. */
-export async function makeFound(volume: Volume): Promise<void> {
-  await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]);
+export async function makeFound(volume: Volume, found = FOUND): Promise<void> {
+  await succeeded(volume.makeDirectory(volume.control(found)), ["EEXIST"]);
   await volume.syncDirectory(volume.control("."));
 }

@@ -4,11 +4,11 @@ import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/spending.js";
-import { codeOf, ignoreRefusal, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { codeOf, ignoreRefusal, type Name, type Roots, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
 import { FEATURES, VERSION } from "./format.js";
-import { closedName, probeName, stagingOf } from "./names.js";
+import { closedName, historyBeatName, probeName, stagingOf } from "./names.js";
 import { innerDirectories, type Layout } from "./staging.js";
 
 const Identity = z.object({
@@ -130,8 +130,17 @@ export class Incarnation {
       return true;
     }
     const alive = await touchMember(this.volume, this.id);
+    if (alive && this.volume.roots) await this.beatInHistory(this.volume.roots).catch(ignoreRefusal);
     const [firstToGo = stagingOf(this.id)] = innerDirectories(this.layout, this.id);
     return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
+  }
+
+  /** A write, which shows when the history root hangs. It also tells a copy of the tree that this history is in use. */
+  private async beatInHistory({ history }: Roots): Promise<void> {
+    const name = history.control(historyBeatName(this.id));
+    if (await succeeded(history.touch(name), ["ENOENT"])) return;
+    const inode = (await this.volume.stat(this.volume.control(".")))?.inode;
+    await succeeded(history.createWith(name, String(inode), false), ["EEXIST", "ENOENT"]);
   }
 
   /**
@@ -148,6 +157,8 @@ export class Incarnation {
         await link();
       }
       await this.volume.unlink(probe);
+      // A history root that hangs holds up the heartbeats of the others, too.
+      if (this.volume.roots) await this.beatInHistory(this.volume.roots);
       return true;
     } catch (error) {
       const code = codeOf(error);

@@ -53,5 +53,9 @@ export class Closing {
         else await removeTree(this.volume, `${directory}/${name}`);
       }
     }
+    const history = this.volume.roots?.history;
+    if (!history) return;
+    for (const name of (await history.list(history.control("fenced"))) ?? [])
+      if (name.startsWith(`${incarnation}.`)) await removeTree(history, `fenced/${name}`);
   }
 }

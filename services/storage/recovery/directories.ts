@@ -3,6 +3,7 @@ import { formatAllows } from "../../old-formats/capabilities.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";
+import { inHistory } from "../../volume/history-root.js";
 
 /** The directories that the volume should have, and lacks. Tools that drop empty directories leave it so. */
 export async function missingDirectories(volume: Volume, format: Format): Promise<string[]> {
@@ -20,6 +21,7 @@ export async function missingDirectories(volume: Volume, format: Format): Promis
     missing.push(successor && isDue ? successor : name);
   }
   if ((await isThere("history")) && !(await isThere("history/packs"))) missing.push("history/packs");
+  if (volume.roots && !(await isThere(inHistory(volume, "fenced")))) missing.push(inHistory(volume, "fenced"));
   return missing;
 }
 

@@ -38,7 +38,8 @@ export async function capture(
 
 /**
  * Keeps a file that a delete on a full volume removes: it becomes the object itself, since no copy fits (I4, I20).
- * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write.
+ * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write,
+ * and with a history root.
  */
 async function adopt(
   volume: Volume,
@@ -49,7 +50,7 @@ async function adopt(
 ): Promise<Outside | undefined> {
   const { mode, owner, sizeBytes, mtimeNs } = before;
   const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
-  const object = await unless(["EPERM"], store.adopt(operation, `${part}x0`, live));
+  const object = await unless(["EPERM", "EXDEV"], store.adopt(operation, `${part}x0`, live));
   if (!object) return undefined;
   try {
     await using kept = await store.open(object);

@@ -58,6 +58,9 @@ export function stateLines(report: GetReportResponse): string[] {
   const history = volume?.countTime
     ? `${count(Number(volume.revisions), "revision")}, ${count(Number(volume.paths), "path")}: ${size(volume.logicalBytes)} stored in ${size(volume.storeBytes)}`
     : "-";
+  const historySpace = volume?.historyBytesTotal
+    ? `; its disk has ${size(volume.historyBytesFree)} of ${size(volume.historyBytesTotal)} free`
+    : "";
   const servers = redis.map((each) => {
     const vote = each.role.includes("lock") && !each.voting ? ", NO VOTE" : "";
     const state = each.reachable ? latency(each.latency) + vote : "NO ANSWER";
@@ -68,7 +71,7 @@ export function stateLines(report: GetReportResponse): string[] {
   const outages = (report.availability?.outages ?? []).map((outage) => ["OUTAGE", outageText(outage)]);
   const name = shownName(volume?.volume ?? "");
   return table(
-    [["Volume", `${name}: ${space}`], ["History", history], ...servers, ["Now", now], ...outages, ...warnings],
+    [["Volume", `${name}: ${space}`], ["History", history + historySpace], ...servers, ["Now", now], ...outages, ...warnings],
     2,
   );
 }

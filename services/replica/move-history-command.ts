@@ -1,0 +1,43 @@
+import type { Config } from "../config/config.js";
+import { many, sizeText } from "../mirror/rebuild/report.js";
+import { EXIT_CONFIG, EXIT_LEFT } from "../model/exit-codes.js";
+import { openRoots } from "../volume/history-directory.js";
+import { hasControl } from "../volume/is-volume.js";
+import { Reserve } from "../volume/reserve.js";
+import type { StoreCopy } from "../volume/store-copy.js";
+import { HistoryRootError } from "../volume/volume.js";
+import { HistoryMove } from "./history-move.js";
+import { causeOf, refusalOf } from "./refusals.js";
+
+const PROGRESS_MS = 5_000;
+
+const copied = ({ files, sizeBytes }: StoreCopy): string => `Copied ${many(files, "file")} (${sizeText(sizeBytes)})`;
+
+/** Runs `main.js move-history`, and returns the exit code. */
+export async function runMoveHistory(config: Config, isBack: boolean): Promise<number> {
+  const { volumeRoot, historyRoot } = config;
+  const { stdout, stderr } = process;
+  // A pipe that closes must not cut the move short.
+  for (const stream of [stdout, stderr]) stream.on("error", () => undefined);
+  try {
+    if (historyRoot === undefined) throw new HistoryRootError("Name the history root with --history.");
+    if (!(await hasControl(volumeRoot))) throw new HistoryRootError("It holds no volume. Is a mount missing?");
+    const { volume } = await Reserve.open(await openRoots(config), config);
+    const move = new HistoryMove(volume, config, isBack);
+    const showing = setInterval(() => stderr.write(`${copied(move.copy)} so far.\n`), PROGRESS_MS);
+    const hasMoved = await move.run().finally(() => clearInterval(showing));
+    await volume.close();
+    const where = isBack ? "its .safefile" : historyRoot;
+    const next = isBack ? "without historyRoot" : "with that as historyRoot";
+    if (hasMoved) stdout.write(`${copied(move.copy)}.\n`);
+    stdout.write(`The history of ${volumeRoot} is in ${where}. Start the replicas ${next}.\n`);
+    return 0;
+  } catch (error) {
+    const refusal = refusalOf(error, volumeRoot);
+    const undo = `To undo the move, run it ${isBack ? "without" : "with"} --back.`;
+    const next = refusal ? refusal.advice : `Nothing is lost. Run the command again when the cause is gone. ${undo}`;
+    stderr.write(`The history of ${volumeRoot} is not moved: ${refusal?.error ?? causeOf(error)}\n`);
+    if (next) stderr.write(`${next}\n`);
+    return refusal ? EXIT_CONFIG : EXIT_LEFT;
+  }
+}

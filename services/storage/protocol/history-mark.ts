@@ -1,0 +1,53 @@
+/** The file `volume` of a history root, which says whose history that is. An empty mount point lacks it. */
+import { ulid } from "ulid";
+import { z } from "zod";
+import { linkOnce, renameOnce } from "../../volume/repeats.js";
+import { HistoryRootError, type Roots, succeeded } from "../../volume/volume.js";
+
+export const HISTORY_MARK = "volume";
+
+const VolumeId = z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/);
+const HistoryMark = z.object({
+  volumeId: VolumeId,
+  /** While a copy of a volume takes a new id, its `format` may still have this one. */
+  formerId: VolumeId.optional(),
+});
+export type HistoryMark = z.infer<typeof HistoryMark>;
+
+export const isMarkOf = (mark: HistoryMark | undefined, volumeId: string): boolean =>
+  mark?.volumeId === volumeId || mark?.formerId === volumeId;
+
+/** Undefined if it is missing or damaged. */
+export async function readHistoryMark({ history }: Roots): Promise<HistoryMark | undefined> {
+  const text = await history.readSmall(history.control(HISTORY_MARK));
+  try {
+    return HistoryMark.parse(JSON.parse(text ?? ""));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Marks the history root durably, unless it has a mark. Returns the id that counts: the first of several creators wins. */
+export async function createHistoryMark(roots: Roots, volumeId: string): Promise<string> {
+  await place(roots, { volumeId }, async (...names) => {
+    if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"])) return;
+    throw new HistoryRootError(`The file system of ${roots.historyPath} has no hard links. Choose another one.`);
+  });
+  const mark = await readHistoryMark(roots);
+  if (!mark) throw new HistoryRootError(`${roots.historyPath}/${HISTORY_MARK} is damaged. Choose an empty directory.`);
+  return mark.volumeId;
+}
+
+export const replaceHistoryMark = (roots: Roots, mark: HistoryMark): Promise<void> => place(roots, mark, renameOnce);
+
+async function place({ history }: Roots, mark: HistoryMark, name: typeof renameOnce): Promise<void> {
+  await succeeded(history.makeDirectory(history.control("fenced")), ["EEXIST"]);
+  const draft = history.control(`fenced/${ulid()}.${HISTORY_MARK}`);
+  try {
+    await history.createWith(draft, `${JSON.stringify(mark)}\n`, true);
+    await name(history, draft, history.control(HISTORY_MARK));
+  } finally {
+    await history.unlink(draft).catch(() => undefined);
+  }
+  await history.syncDirectory(history.control("."));
+}

@@ -1,0 +1,61 @@
+import { allOf } from "../model/each.js";
+import { isHistoryName, withinRoot } from "./history-root.js";
+import { threadVolumes } from "./thread.js";
+import type { Name, Roots, Volume } from "./volume.js";
+
+/** The calls whose first argument is a name that may lie in either root. */
+const BY_NAME = [
+  "create",
+  "openWrite",
+  "openRead",
+  "openFollowed",
+  "createWith",
+  "readPiece",
+  "readSmall",
+  "touch",
+  "unlink",
+  "makeDirectory",
+  "removeDirectory",
+  "stat",
+  "isThere",
+  "list",
+] as const;
+
+/**
+ * Makes one volume of a tree and its history root. Each call goes to the root that holds its name, which may be of
+ * another kind. A flush of everything, or of the top directory, reaches both.
+ */
+export function joinRoots<Tree extends Volume>(roots: Roots & { readonly tree: Tree }): Tree {
+  const { tree, history } = roots;
+  const historyAt = history.control("").at;
+  const rootOf = ({ at }: Name): Volume => (`${at}/`.startsWith(historyAt) ? history : tree);
+  const onBoth = async (call: (root: Volume) => Promise<void>): Promise<void> =>
+    void (await allOf([call(tree), call(history)]));
+  const withinOne = (call: "rename" | "link") => async (source: Name, target: Name) => {
+    // Also on one file system, so that the service does not depend on how the two are mounted.
+    if (rootOf(source) !== rootOf(target))
+      throw Object.assign(new Error(`EXDEV: ${call} from ${source.at} to ${target.at}`), { code: "EXDEV" });
+    await rootOf(target)[call](source, target);
+  };
+  const routed = BY_NAME.map((call) => [
+    call,
+    (name: Name, ...rest: unknown[]) => Reflect.apply(rootOf(name)[call], rootOf(name), [name, ...rest]),
+  ]);
+  const own: Partial<Volume> = {
+    roots,
+    control: (name) => (isHistoryName(name) ? history.control(withinRoot(name)) : tree.control(name)),
+    rename: withinOne("rename"),
+    link: withinOne("link"),
+    copyDurably: (source, target) => rootOf(source).copyDurably(source, target, rootOf(target)),
+    syncDirectory: (name) =>
+      name.at === tree.control(".").at
+        ? onBoth((root) => root.syncDirectory(root.control(".")))
+        : rootOf(name).syncDirectory(name),
+    syncAll: () => onBoth((root) => root.syncAll()),
+    close: () => onBoth((root) => root.close()),
+  };
+  const volume: Tree = Object.assign(Object.create(tree), Object.fromEntries(routed), own);
+  const onThread = threadVolumes.get(tree);
+  if (onThread) threadVolumes.set(volume, onThread);
+  return volume;
+}
