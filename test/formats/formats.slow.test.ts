@@ -10,13 +10,15 @@ import { CONTENTS, LOG } from "./contents.js";
 import { assertExactTrees } from "./exact-trees.js";
 import { unpacked } from "./unpacked.js";
 
-for (const name of ["1", "1-spread-staging", "2", "3", "3-exact-trees"])
+for (const name of ["1", "1-spread-staging", "2", "3", "3-exact-trees", "3-history-root"])
   for (const volumeKind of ["local", "network"])
     test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
       const site = await unpacked(Cleanup.of(t), name);
+      const historyRoot = name === "3-history-root" ? `${site.volume}/history` : undefined;
+      if (historyRoot) site.volume += "/tree";
       const format = () => readFile(path.join(site.volume, ".safefile/format"), "utf8");
       const before = await format();
-      const { client } = connect(site.cleanup, await startReplica({ ...site, config: { volumeKind, leaseMs: 1_000 } }));
+      const { client } = connect(site.cleanup, await startReplica({ ...site, config: { volumeKind, historyRoot, leaseMs: 1_000 } }));
       for (const [file, texts] of Object.entries(CONTENTS)) {
         await client.append(file, Buffer.from("more\n"));
         assert.equal(await readFile(path.join(site.volume, file), "utf8"), `${texts.at(-1) ?? ""}more\n`);
@@ -27,6 +29,6 @@ for (const name of ["1", "1-spread-staging", "2", "3", "3-exact-trees"])
         const { bytes } = await client.readRevision(LOG.path, revision);
         assert.equal(Buffer.from(bytes).toString(), LOG.parts.slice(0, revision).join(""));
       }
-      if (name === "3-exact-trees") await assertExactTrees(client, site.volume, "restored");
+      if (name.startsWith("3-")) await assertExactTrees(client, site.volume, "restored");
       assert.equal(await format(), before);
     });

@@ -1,9 +1,11 @@
 /**
- * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [first|exact-trees]`,
- * as root. With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
+ * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root. KIND is
+ * `first`, `exact-trees`, or `history-root` for an archive with the directories `tree` and `history`.
+ * With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -13,6 +15,7 @@ import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
 import { CONTENTS, LOG } from "./contents.js";
 import { fillExactTrees } from "./exact-trees.js";
+import { server } from "../history/root/site.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
 const ELSEWHERE = `hostname fixture && cat /proc/sys/kernel/random/uuid > boot &&
@@ -22,14 +25,16 @@ const [archive, volumeKind, version] = process.argv.slice(2);
 assert(archive && volumeKind, "name the archive and the kind of the volume");
 const cleanup = new Cleanup();
 try {
-  const volume = await tempVolume(cleanup);
+  const top = await tempVolume(cleanup);
+  const volume = version === "history-root" ? `${top}/tree` : top;
+  mkdirSync(volume, { recursive: true });
   const main = version === "first" && ((await firstVersion(cleanup)) ?? assert.fail("this needs the git history"));
   const under = ["unshare", "--uts", "--mount", "sh", "-c", ELSEWHERE, "sh"];
   const redis = [(await startRedis({ cleanup })).url];
   const config = main ? { volumeKind } : { volumeKind, compactMs: 1000 };
   const replica = await startReplica({ cleanup, volume, redis, under, config, ...(main && { main }) });
   const { client } = connect(cleanup, replica);
-  if (version === "exact-trees") await fillExactTrees(client, volume);
+  if (version === "exact-trees" || version === "history-root") await fillExactTrees(client, volume);
   const changes = Object.entries(CONTENTS).flatMap(([path, texts]) => texts.map((text) => ({ path, text })));
   for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part));
   for (const [at, { path, text }] of changes.entries()) {
@@ -39,7 +44,11 @@ try {
   }
   if (!main) await client.append(LOG.path, Buffer.from(LOG.parts.at(-1) ?? ""));
   await replica.kill();
-  execFileSync("tar", ["--format=posix", "--numeric-owner", "-czf", archive, "-C", volume, "."]);
+  if (version === "history-root") {
+    mkdirSync(`${top}/history`);
+    assert.equal((await server("move-history", volume, "--history", `${top}/history`)).code, 0);
+  }
+  execFileSync("tar", ["--format=posix", "--numeric-owner", "-czf", archive, "-C", top, "."]);
 } finally {
   await cleanup.end();
 }

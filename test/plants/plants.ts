@@ -9,6 +9,7 @@ import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
 import { WAITING_PLANTS } from "./waiting.js";
+import { HISTORY_ROOT_PLANTS } from "./history-root.js";
 
 export interface Plant extends Edit {
   readonly name: string;
@@ -67,6 +68,7 @@ export const PLANTS: readonly Plant[] = [
   ...CAPTURE_PLANTS,
   ...MIRROR_PLANTS,
   ...STALE_NAME_PLANTS,
+  ...HISTORY_ROOT_PLANTS,
   ...GROUP_PLANTS,
   ...WAITING_PLANTS,
   ...BULK_PLANTS,

@@ -85,6 +85,12 @@ export const SUITES = {
     isInProcess: true,
   },
   meetings: { file: "test/sim/meetings.slow.test.js", env: { SAFEFILE_TEST_MEETINGS: "60" }, isInProcess: true },
+  "two disks": {
+    file: "test/sim/two-disks.release.test.js",
+    env: { SAFEFILE_TEST_SEEDS: "200" },
+    only: "simulated runs",
+    isInProcess: true,
+  },
   "network simulation": {
     file: "test/sim/sim.test.js",
     env: { SAFEFILE_TEST_SEEDS: "250", KIND: "network", COMPACT: "1" },

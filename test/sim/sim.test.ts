@@ -6,6 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { HAPPENINGS } from "./mishaps.js";
 import { runSeed } from "./run.js";
+import { CUTS_OF_TWO } from "./history-disk.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
@@ -58,6 +59,7 @@ test(`I1 to I10, I17: ${seeds} simulated runs of several replicas from seed ${fr
   t.diagnostic(output.trimEnd().split("\n").at(-1) ?? "");
   const happened = new Set(output.split("\n").flatMap((line) => /^ *[1-9]\d* {2}(.+)$/.exec(line)?.[1] ?? []));
   // A kind of mishap that never happened proves nothing.
+  if (process.env.DISKS === "2" && seeds > 1) for (const what of CUTS_OF_TWO) assert(happened.has(what), what);
   if (seeds >= SEEDS_FOR_ALL)
     for (const what of [...HAPPENINGS, ...FOLLOWING]) assert(happened.has(what), `no seed had this: ${what}`);
 });

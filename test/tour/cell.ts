@@ -13,6 +13,8 @@ import { tempVolume } from "../support/volume.js";
 export interface Cell {
   /** One directory, as the host of each replica sees it. */
   readonly mounts: readonly string[];
+  /** Likewise the directory for a history root. Without it, the history lies in `.safefile`. */
+  readonly historyMounts?: readonly string[];
   /** How long a mount may show what another host has changed since, by docs/production.md. */
   readonly cacheMs: number;
   /** Whether a small move makes a copy there, and says so. */
@@ -40,6 +42,14 @@ export const CELLS = {
       cacheMs: 1_000,
       fileCount: NETWORK_FILES,
     }),
+  "ext4-history": async (cleanup) => ({
+    ...(await localCell(cleanup, 2)),
+    historyMounts: Array<string>(2).fill(await removableDirectory(cleanup)),
+  }),
+  "glusterfs-history": async (cleanup): Promise<Cell> => {
+    const cell = await CELLS.glusterfs(cleanup);
+    return { ...cell, historyMounts: cell.mounts };
+  },
   cephfs: async (cleanup) =>
     sharedCell((await mountOnTwoHosts(cleanup, CephFs.start)).volume, { cacheMs: 0, fileCount: NETWORK_FILES }),
 } satisfies Record<string, (cleanup: Cleanup) => Promise<Cell>>;
@@ -50,6 +60,7 @@ export type CellName = keyof typeof CELLS;
 const NEEDS: Partial<Record<CellName, readonly string[]>> = {
   "ext4-as-root": [],
   glusterfs: ["glusterd", "glusterfs", "gluster"],
+  "glusterfs-history": ["glusterd", "glusterfs", "gluster"],
   cephfs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"],
 };
 

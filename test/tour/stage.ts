@@ -69,7 +69,7 @@ export class Stage {
       await startRedis({ cleanup }),
       await startOtlpSink({ cleanup }),
     );
-    for (const each of [home, `${home}/mirror`, shares[0]!, stage.root(0)]) await stage.makeDirectory(each);
+    for (const each of [home, `${home}/mirror`, shares[0]!, stage.root(0), stage.historyRoot(0)]) await stage.makeDirectory(each);
     await writeFile(stage.policyFile, POLICIES);
     return stage;
   }
@@ -104,6 +104,17 @@ export class Stage {
     return `${this.shares[host]}/volume`;
   }
 
+  /** Where the history lies in a cell with a history root. Other cells move it there, and back. */
+  historyRoot(host: number): string {
+    const { mounts, historyMounts = mounts } = this.cell;
+    return `${historyMounts[host]}/${path.basename(this.shares[host]!)}-history`;
+  }
+
+  /** The words that name the volume to `safefile-server`. */
+  rootWords(host: number): string[] {
+    return [this.root(host), ...(this.cell.historyMounts ? ["--history", this.historyRoot(host)] : [])];
+  }
+
   /** Makes a directory that belongs to the user of the replicas. */
   async makeDirectory(directory: string): Promise<void> {
     await mkdir(directory, { recursive: true });
@@ -111,12 +122,12 @@ export class Stage {
   }
 
   async startReplicas(): Promise<void> {
-    const config = { mirrorUrl: this.mirrorUrl };
+    const configOf = (host: number) => ({ mirrorUrl: this.mirrorUrl, ...(this.cell.historyMounts && { historyRoot: this.historyRoot(host) }) });
     // The check of completeness needs every span, however long the test takes to accept them.
     const patient = { OTEL_BSP_MAX_QUEUE_SIZE: "100000", OTEL_EXPORTER_OTLP_TIMEOUT: String(this.stepMsMax) };
     const env = { ...this.traces.env, ...patient, OTEL_BSP_SCHEDULE_DELAY: "500" };
     for (let host = 0; host < this.hostCount; host++)
-      this.replicas[host] = await this.startReplica({ volume: this.root(host), config, env });
+      this.replicas[host] = await this.startReplica({ volume: this.root(host), config: configOf(host), env });
   }
 
   async startReplica(options: Pick<ReplicaOptions, "volume" | "config" | "env" | "main">): Promise<Replica> {

@@ -14,9 +14,12 @@ export const maintenance: Chapter = {
     }
     const last = stage.hostCount - 1;
     try {
-      await server(["recover", stage.root(0)], { host: 0 });
+      await server(["recover", ...stage.rootWords(0)], { host: 0 });
       await shell(`rm '${stage.root(last)}/.safefile/format'`);
-      assert.match((await server(["repair", stage.root(last)], { host: last })).stdout, /is repaired/);
+      assert.match((await server(["repair", ...stage.rootWords(last)], { host: last })).stdout, /is repaired/);
+      const move = ["move-history", stage.root(last), "--history", stage.historyRoot(last)];
+      const ways = stage.cell.historyMounts ? [["--back"], []] : [[], ["--back"]];
+      for (const way of ways) await server([...move, ...way], { host: last });
     } finally {
       await stage.startReplicas();
     }

@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { text } from "node:stream/consumers";
+import { fileURLToPath } from "node:url";
+import { type Cleanup, endWithParent } from "../../support/cleanup.js";
+import { safefile } from "../../support/cli.js";
+import { startRedis } from "../../support/redis.js";
+import { type ReplicaOptions, startReplica } from "../../support/replica.js";
+import { tempVolume } from "../../support/volume.js";
+import { connect } from "../../support/world.js";
+
+const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
+const QUICK = { heartbeatMs: 200, leaseMs: 1_000 };
+
+/** Runs `safefile-server` to its end. */
+export async function server(...words: string[]): Promise<{ code: number; said: string }> {
+  const env = { ...process.env, SAFEFILE_HEARTBEAT_MS: "200", SAFEFILE_INCARNATION_DEAD_MS: "2000" };
+  const child = spawn(process.execPath, [SERVER, ...words], { env, stdio: ["ignore", "pipe", "pipe"] });
+  endWithParent(child);
+  const [out, errors, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "exit")]);
+  return { code, said: out + errors };
+}
+
+/** A tree, its history root and a Redis. */
+export async function siteOf(cleanup: Cleanup, given: { volume?: string; historyRoot?: string } = {}) {
+  const { volume = await tempVolume(cleanup), historyRoot = await tempVolume(cleanup) } = given;
+  const redis = [(await startRedis({ cleanup })).url];
+  const start = async (options: Partial<ReplicaOptions> = {}) => {
+    const config = { ...QUICK, historyRoot, ...options.config };
+    const replica = await startReplica({ cleanup, volume, redis, ...options, config });
+    const run = async (line: string, code = 0): Promise<string> => {
+      const ran = await safefile(line.split(" "), { address: replica.address });
+      assert.equal(ran.code, code, `${line}: ${ran.stdout}${ran.stderr}`);
+      return ran.stdout + ran.stderr;
+    };
+    return { replica, run, ...connect(cleanup, replica) };
+  };
+  const move = (...flags: string[]) => server("move-history", volume, "--history", historyRoot, ...flags);
+  return { volume, historyRoot, start, move };
+}
