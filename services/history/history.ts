@@ -326,7 +326,7 @@ export class History {
   }
 
   /** Passes a new barrier, or throws BarrierHeldError. */
-  private settle(signal: AbortSignal | undefined, pack = () => this.pack(signal)): Promise<void> {
+  settle(signal: AbortSignal | undefined, pack = () => this.pack(signal)): Promise<void> {
     const { limits } = this.dependencies;
     const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
     return this.barrier.settle(pack, waitMs, signal);

@@ -17,6 +17,7 @@ import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../volume/store
 import { HistoryRootError, type Roots, succeeded, type Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
+import { PACKED_TIME } from "../mirror/packed-time.js";
 
 const LOCK = "move.lock";
 /** What `found/` has of the history. A repair looks for it beside the packs. */
@@ -103,7 +104,7 @@ export class HistoryMove {
     if (isBack) await assertNotShared(this.roots, config.heartbeatMs);
     const { manifest } = await new Manifests(present, () => assert.fail("a look changes no manifest")).current();
     if (!hasColdPaths(manifest))
-      throw new HistoryRootError("It needs format 3. Start a replica without historyRoot, and run `safefile upgrade`.");
+      throw new HistoryRootError("It needs format 3. Start a replica without historyRoot, and run `safefile capture`, which upgrades it.");
     if (await target.stat(target.control(HISTORY)))
       throw new HistoryRootError("Its .safefile has a directory history, which does not count. Move that away first.");
     let sizeBytes = 0;
@@ -121,7 +122,7 @@ export class HistoryMove {
     await roots.tree.syncDirectory(roots.tree.control("."));
     const top = (await source.list(source.control("."))) ?? [];
     const rest = this.isBack
-      ? [FOUND, "fenced", "reserve", ...top.filter((name) => name.startsWith("witness."))]
+      ? [FOUND, PACKED_TIME, "fenced", "reserve", ...top.filter((name) => name.startsWith("witness."))]
       : ["reserve/large.0", "reserve/large.0.written"];
     for (const name of [...(await this.names()), ...rest]) await removeAll(source.control(name));
     await source.syncAll();

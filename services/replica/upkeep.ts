@@ -13,6 +13,8 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
+import { packUpToNow } from "../mirror/packed-time.js";
+import { isOnDuty } from "../scheduler/duty.js";
 
 /** Stands for the owner of the changes that a replay could not bring back. */
 const REPLAY = "replay";
@@ -67,6 +69,9 @@ export class Upkeep {
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => verifier.runIfDue(signal),
+      "packing for the history root": engine.volume.roots && (async (signal) => {
+        if (await isOnDuty({ ...engine, limits: this.config })) await packUpToNow(engine, signal);
+      }),
       "the check of the mirror": mirror && (() => mirror.look()),
       "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.tend(signal)),
     } satisfies Partial<Chores>;

@@ -165,6 +165,12 @@ export const PERIODIC = {
     from: "serving",
     isDuty: true,
   },
+  "packing for the history root": {
+    does: "passes a barrier if a journal has unpacked records, which would be lost with the tree",
+    every: ["compactMs", 30_000],
+    from: "serving",
+    isDuty: true,
+  },
   "the check of the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
   "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },
 } as const satisfies Record<string, Row & Period>;

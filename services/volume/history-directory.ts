@@ -29,12 +29,7 @@ export async function openRoots(
   onDurabilityError: OnDurabilityError = () => undefined,
 ): Promise<PosixVolume & Volume> {
   if (historyRoot === undefined) return await PosixVolume.open(volumeRoot, volumeKind, onDurabilityError);
-  const opened = await openDirectory(historyRoot, volumeRoot).catch((cause: unknown) => {
-    const problem = PROBLEMS[codeOf(cause) ?? ""];
-    throw problem ? new HistoryRootError(`The history root ${historyRoot} ${problem}.`, { cause }) : cause;
-  });
-  // A local tree says nothing about the file system of its history.
-  const history = PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
+  const history = await openHistoryRoot({ volumeRoot, volumeKind }, historyRoot, onDurabilityError);
   let tree: PosixVolume | undefined;
   try {
     tree = await PosixVolume.open(volumeRoot, volumeKind, onDurabilityError);
@@ -44,6 +39,19 @@ export async function openRoots(
     await Promise.allSettled([history.close(), tree?.close()]);
     throw error;
   }
+}
+
+export async function openHistoryRoot(
+  { volumeRoot, volumeKind }: RootSettings,
+  historyRoot: string,
+  onDurabilityError: OnDurabilityError = () => undefined,
+): Promise<Volume> {
+  const opened = await openDirectory(historyRoot, volumeRoot).catch((cause: unknown) => {
+    const problem = PROBLEMS[codeOf(cause) ?? ""];
+    throw problem ? new HistoryRootError(`The history root ${historyRoot} ${problem}.`, { cause }) : cause;
+  });
+  // A local tree says nothing about the file system of its history.
+  return PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
 }
 
 const isInside = (inner: string, outer: string): boolean => path.relative(outer, inner).split("/")[0] !== "..";

@@ -9,7 +9,7 @@ export const productionCommands = (): string[] => codeOf(PAGE, "safefile-server 
 
 /** `root` runs a script on a new machine, and returns its output without the last line end. */
 export async function followProduction(root: (script: string) => Promise<string>): Promise<void> {
-  await root("mkdir /mnt/second");
+  await root("mkdir /mnt/second /mnt/history");
   const admin = (script: string) => root(`export PATH=/opt/safefile/bin:$PATH; cd /root\n${script}`);
   const [create, list, revoke] = codeOf("docs/security.md", "token revoke").split("\n") as [string, string, string];
   for (const command of productionCommands()) {
@@ -34,6 +34,7 @@ export async function followProduction(root: (script: string) => Promise<string>
   assert.match(await admin("safefile schedules"), /^every 10min +last /);
   await admin("safefile mirror wait");
   assert.notEqual(await root("find /mnt/second/data -type f"), "");
+  assert.notEqual(await root("ls /mnt/history/data/history/packs"), "");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");
   const ask = (port: number, request: string) =>
     root(`exec 3<>/dev/tcp/127.0.0.1/${port}; printf '${request}' >&3; cat <&3`);

@@ -43,7 +43,7 @@ test("after a script has ruined a quarter of a share", {
 
   mkdirSync(`${disk}${SHARE}`, { recursive: true });
   await run([`${ROOT}/test/install/share.sh`, "fill", `${disk}${SHARE}`, FILES, `${ROOT}/node_modules`, "/usr/share"]);
-  await root("mkdir /mnt/second; useradd alice; chown -Rh alice: /srv/data");
+  await root("mkdir /mnt/second /mnt/history; useradd alice; chown -Rh alice: /srv/data");
   await owner(`(${LOGGER}) </dev/null 2>/dev/null &`);
   const restic = "restic --quiet --no-cache --repo /mnt/restic";
   await timed(
@@ -146,7 +146,7 @@ test("after a script has ruined a quarter of a share", {
   await t.test("and so does that command on a volume that was rebuilt from the mirror", SLOW, async () => {
     await undoLast();
     await timed("safefile mirror wait");
-    await root("systemctl stop safefile-1 safefile-2; find /srv/data -mindepth 1 -delete");
+    await root("systemctl stop safefile-1 safefile-2; find /srv/data /mnt/history/data -mindepth 1 -delete");
     await timed(codeOf("docs/backup-and-upgrade.md", "runuser").replace(/( -[uo]) safefile /g, "$1 alice "));
     await assertRuined();
     await eventually(async () => assert.ok((await admin("safefile incidents --unresolved")).includes(command)));

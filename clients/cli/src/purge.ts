@@ -63,7 +63,7 @@ async function show(context: CommandContext, answer: PurgeRevisionsResponse, dry
   for (const name of answer.unreached)
     await output.item(
       { event: "unreached", name },
-      `.safefile/${name} may hold the content, and a purge does not reach it`,
+      `${name.startsWith("/") ? "" : ".safefile/"}${name} may hold the content, and a purge does not reach it`,
     );
   const { complete, truncated, warnings } = answer;
   const [revisionsRemoved, bytesRemoved] = [Number(answer.revisionsRemoved), Number(answer.bytesRemoved)];

@@ -18,7 +18,7 @@ export const isMarkOf = (mark: HistoryMark | undefined, volumeId: string): boole
   mark?.volumeId === volumeId || mark?.formerId === volumeId;
 
 /** Undefined if it is missing or damaged. */
-export async function readHistoryMark({ history }: Roots): Promise<HistoryMark | undefined> {
+export async function readHistoryMark({ history }: Pick<Roots, "history">): Promise<HistoryMark | undefined> {
   const text = await history.readSmall(history.control(HISTORY_MARK));
   try {
     return HistoryMark.parse(JSON.parse(text ?? ""));

@@ -23,6 +23,8 @@ const Identity = z.object({
   features: z.array(z.string()).optional(),
   /** Whether it follows the index to another Redis server; missing up to version 0.4.0. */
   followsIndex: z.boolean().optional(),
+  /** Tells a repair that has no `format` where the history is. */
+  hasHistoryRoot: z.boolean().optional(),
 });
 
 /**
@@ -93,7 +95,7 @@ export class Incarnation {
 
   /** False if the directory of `name` is gone. */
   private async identify(name: Name): Promise<boolean> {
-    const identity = JSON.stringify({ ...this.host.identity, format: VERSION, features: FEATURES, followsIndex: true });
+    const identity = JSON.stringify({ ...this.host.identity, format: VERSION, features: FEATURES, followsIndex: true, ...(this.volume.roots && { hasHistoryRoot: true }) });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
     } catch (error) {

@@ -97,7 +97,7 @@ test("I14: while the history root hangs, calls are answered", { ...options, skip
   const { start } = await siteOf(cleanup, { historyRoot: owned(`${disk.root}/history`) });
   const { client, replica, run } = await start({ config: { volumeSilentMs: 1_000 } });
   await client.write("a", Buffer.from("before"));
-  disk.freeze();
+  disk.freeze(cleanup);
   try {
     assert(await until(PATIENCE, () => replica.logs().includes("the volume does not answer")));
     assert.match(await run("health", 1), /NOT_SERVING/i);

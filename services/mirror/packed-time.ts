@@ -1,0 +1,33 @@
+/** The journals lie beside the tree, and are lost with it. So a volume with a history root packs them often. */
+import { BarrierHeldError } from "../history/coordination/barrier.js";
+import { inHistory } from "../volume/history-root.js";
+import { renameOnce } from "../volume/repeats.js";
+import { isFull } from "../volume/spending.js";
+import { ignoreRefusal, type Volume } from "../volume/volume.js";
+import type { MirroredParts } from "./dependencies.js";
+import { Shipments } from "./shipments.js";
+
+/** In the history root: the time before which all acknowledged changes are in packs. It may lag. */
+export const PACKED_TIME = "packed";
+
+export async function readPackedMs(volume: Volume): Promise<number | undefined> {
+  return Number(await volume.readSmall(volume.control(inHistory(volume, PACKED_TIME)))) || undefined;
+}
+
+/** Packs all that any replica has acknowledged, and notes the time. */
+export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Promise<void> {
+  const { volume, history, incarnation } = parts;
+  if (!incarnation.hasEntered) return;
+  const timeMs = Date.now();
+  const draft = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.${PACKED_TIME}`));
+  try {
+    if (!(await new Shipments(parts).present())) await history.settle(signal);
+    await history.manifests.durable();
+    await volume.createWith(draft, `${timeMs}\n`, true);
+    await renameOnce(volume, draft, volume.control(inHistory(volume, PACKED_TIME)));
+  } catch (error) {
+    await volume.unlink(draft).catch(() => undefined);
+    // Compaction reports these when they last.
+    if (!(error instanceof BarrierHeldError) && !isFull(error)) ignoreRefusal(error);
+  }
+}

@@ -1,0 +1,123 @@
+/** A rebuild in place whose source is the history root: only the tree's `.safefile` is made anew. */
+import assert from "node:assert/strict";
+import { decodeTime } from "ulid";
+import { assertCurrent } from "../../history/manifest/evidence.js";
+import { type Manifest, packsOf } from "../../history/manifest/manifest.js";
+import { MANIFESTS, Manifests } from "../../history/manifest/manifests.js";
+import { Witness } from "../../history/manifest/witness.js";
+import type { PackKey } from "../../history/packs/keys.js";
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { Packs } from "../../history/packs/packs.js";
+import { isFromBeforeMove } from "../../history/pairing.js";
+import { Archive } from "../../history/store/archive.js";
+import { assertKeys } from "../../history/store/locked-packs.js";
+import { capturedUntil } from "../../model/captured-state.js";
+import { isIncarnationId, isOperationId } from "../../model/operation.js";
+import { Catalog } from "../../monitoring/audit/catalog.js";
+import { callsBefore } from "../../monitoring/audit/listing.js";
+import { chainsOn, incarnationOfChain } from "../../monitoring/audit/segment.js";
+import { ownerOf } from "../../storage/objects/store.js";
+import { formatLeft, HISTORY_ROOT } from "../../storage/protocol/format.js";
+import { keepFound } from "../../storage/protocol/found.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
+import { removeTree } from "../../storage/protocol/names.js";
+import { livingReplica } from "../../storage/recovery/living-replica.js";
+import { RepairMark } from "../../storage/recovery/repair-mark.js";
+import { inHistory } from "../../volume/history-root.js";
+import type { Volume } from "../../volume/volume.js";
+import { readPackedMs } from "../packed-time.js";
+import { StoreRemains } from "../store-remains.js";
+import { firstManifest, installManifest, markClosed } from "./first-manifest.js";
+import { many, timeText } from "./report.js";
+import { RebuildRefusedError } from "./request.js";
+
+const NAMED_MAX = 100;
+/** These jobs have planned their steps for a tree that is gone. */
+const JOBS_OF_THE_TREE = ["restores", "tree-jobs", "imports"];
+
+const list = async (volume: Volume, directory: string): Promise<string[]> =>
+  (await volume.list(volume.control(directory))) ?? [];
+
+/** The id of the volume whose history this is. Throws RebuildRefusedError if it cannot be the source of a rebuild. */
+export async function idOfHistory(history: Volume, historyPath: string): Promise<string> {
+  const mark = await readHistoryMark({ history });
+  if (mark && (await new StoreRemains(history).manifest())) return mark.volumeId;
+  throw new RebuildRefusedError(
+    `${historyPath} holds no history that reads. If a mount is missing, mount it. Otherwise name the mirror with --from.`,
+  );
+}
+
+/** Returns the lost changes. Throws RebuildRefusedError unless `.safefile` is lost or outdated. Changes nothing. */
+export async function inspectTree(volume: Volume, keys: readonly PackKey[], watchMs: number): Promise<string[]> {
+  const roots = volume.roots!;
+  const other = await livingReplica(volume, watchMs);
+  if (other) throw new RebuildRefusedError(`A replica (${other}) serves it. Stop all replicas first.`);
+  const format = await formatLeft(volume);
+  if (format && !isMarkOf(await readHistoryMark(roots), format.volumeId))
+    throw new RebuildRefusedError(`It holds the volume ${format.volumeId}, whose history is not in ${roots.historyPath}.`);
+  const isOutside = format?.features.includes(HISTORY_ROOT);
+  if (format && !(await (isOutside ? new Witness(volume).isTreeOutdated() : isFromBeforeMove(roots))))
+    throw new RebuildRefusedError(
+      "Its .safefile is no older than the history root. `safefile restore` brings lost files back, " +
+        "and `safefile-server repair` mends the store.",
+    );
+  const manifests = new Manifests(roots.history, () => assert.fail("reading changes no manifest"));
+  const archive = new Archive(manifests, new Packs(volume, { keys }));
+  await archive.refresh();
+  await assertCurrent(roots.history, manifests);
+  await assertKeys(archive.packs, manifests.known.manifest);
+  return await lostChanges(volume, archive);
+}
+
+/** The committed changes that the audit trail names, and no pack has. */
+async function lostChanges(volume: Volume, archive: Archive): Promise<string[]> {
+  const sinceMs = await wholeUntilMs(volume, archive.manifests.known.manifest);
+  const end = { timeMs: Number.MAX_SAFE_INTEGER, chain: "", sequence: 0 };
+  const lines: string[] = [];
+  let count = 0;
+  for await (const { timeMs, call } of callsBefore(new Catalog(volume), end, sinceMs, new Set())) {
+    const { operation = "", outcome, replayed, method, paths } = call;
+    if (outcome !== "COMMITTED" || replayed || !isOperationId(operation)) continue;
+    if ((await archive.find(operation).catch(ignoreDamage)) || ++count > NAMED_MAX) continue;
+    const more = paths.length > 1 ? ` and ${many(paths.length - 1, "more path")}` : "";
+    lines.push(`${method} of ${JSON.stringify(paths[0])}${more} at ${timeText(timeMs)}: no pack has it`);
+  }
+  return count > NAMED_MAX ? [...lines, `${many(count - NAMED_MAX, "earlier change")} that no pack has`] : lines;
+}
+
+/** Right after a move there is no note yet. Then the start of the oldest replica with unpacked records stands in. */
+async function wholeUntilMs(volume: Volume, { journals }: Manifest): Promise<number> {
+  const ids = [...Object.keys(journals), ...(await chainsOn(volume))].filter(isIncarnationId).sort();
+  const oldest = ids.find((id) => !journals[id]?.isOver) ?? ids.at(-1);
+  return (await readPackedMs(volume)) ?? (oldest ? decodeTime(oldest) : 0);
+}
+
+/** Ends all that the replicas of the lost tree had begun in the history root. It can be repeated. */
+export async function continueHistory(volume: Volume): Promise<{ timeMs: number; schedules: number }> {
+  const { manifest } = (await new StoreRemains(volume).manifest()) ?? assert.fail("the manifest was read before");
+  const timeMs = await wholeUntilMs(volume, manifest);
+  await markClosed(volume, (await chainsOn(volume)).map(incarnationOfChain));
+  for (const directory of [PACKS_DIRECTORY, MANIFESTS, inHistory(volume, "fenced")]) {
+    const words = (await list(volume, directory)).flatMap((name) => name.split("."));
+    await markClosed(volume, new Set(words.filter(isIncarnationId)));
+  }
+  // Such an object may be the only copy of a lost change, and a sweep would take it for garbage (I19).
+  for (const shard of await list(volume, "objects"))
+    for (const object of await list(volume, `objects/${shard}`)) {
+      const operation = ownerOf(object)?.operation;
+      if (operation && packsOf(manifest, operation).length === 0) await keepFound(volume, `objects/${shard}/${object}`);
+    }
+  for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
+  const { keptForRepair, forgottenPacks } = manifest;
+  // A later capture may have had some of its revisions in a journal.
+  const captures = capturedUntil(manifest.captures, timeMs);
+  await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
+  // The next replica builds the index anew.
+  const mark = new RepairMark(volume);
+  await mark.begin();
+  await mark.end();
+  await volume.syncAll();
+  const schedules = (await list(volume, "captures/schedules")).filter((name) => /^[0-9a-f]{64}$/.test(name));
+  return { timeMs, schedules: schedules.length };
+}
