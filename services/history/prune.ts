@@ -3,7 +3,6 @@ import type { Maintenance } from "./compaction/maintenance.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";
 import type { Policy } from "./manifest/policy.js";
-import { livesOn } from "./retention/move-links.js";
 import type { RetentionPlan } from "./retention/plan.js";
 import { Removals, type RemovedRun } from "./retention/removals.js";
 
@@ -76,7 +75,7 @@ async function findLapsed(dependencies: HistoryDependencies, plan: RetentionPlan
   if (forgetsAny(manifest.policies))
     for await (const head of dependencies.archive.tables.within(manifest, tree)) {
       const changes = await plan.lapsedChangesOf(head);
-      if (!changes || (await livesOn(dependencies, head))) continue;
+      if (!changes || (await plan.isStillNeeded(head))) continue;
       paths.add(head.path);
       found.addPaths(changes);
     }

@@ -10,6 +10,7 @@ import { needsDeleted } from "../manifest/keeping.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
 import { changeIn } from "../packs/packed-change.js";
+import { HiddenLoans } from "../retention/hidden-loans.js";
 import { livesOn } from "../retention/move-links.js";
 import type { Removals } from "../retention/removals.js";
 import type { Expired } from "../retention/retention.js";
@@ -51,10 +52,13 @@ export class Erasing {
   async forgetLapsed(tree: string, packs?: readonly ListedPack[], thrift?: Thrift): Promise<void> {
     const lapse: Lapse = (manifest) => lapseOf(manifest, this.run.nowMs);
     const hasLapsed = lapse(await this.run.manifest());
+    const hidden = new HiddenLoans(this.dependencies);
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
-      if (!hasLapsed(head) || (await livesOn(this.dependencies, head)) || heads.push(head) < SORTED_MAX) continue;
+      if (!hasLapsed(head) || (await livesOn(this.dependencies, head))) continue;
+      const { manifest } = this.dependencies.archive.manifests.known;
+      if ((await hidden.mayNeed(manifest, head, this.run.throttle)) || heads.push(head) < SORTED_MAX) continue;
       await this.forget(heads, lapse, needsDeleted, thrift);
       heads = [];
     }

@@ -1,60 +1,50 @@
 import { LENT_BYTES_MIN } from "../../model/loan.js";
-import type { FilePath } from "../../model/path.js";
 import { allows } from "../../old-formats/capabilities.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
-import { ignorePackDamage, isPackDamage } from "../packs/failures.js";
-import { isBorrowed } from "../packs/pack.js";
-import { Layouts } from "../store/layouts.js";
-import type { Expired, Stretch } from "./retention.js";
+import { numberOf } from "../manifest/manifests.js";
+import { isPackDamage } from "../packs/failures.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type Expired, packedPath, tenuresOf } from "./retention.js";
 
 /**
- * The loans of packs that are missing or do not open. Such a pack may come back from a backup, and is useless without its
- * lenders (I19). Nothing says which those are, but an append, patch, move or chmod borrows from the last kept change
- * before it. A write or a capture borrows from that one or from one of its lenders. So those stay, and retention goes on for
- * all others (I18).
+ * The loans of packs that are missing or do not open. Such a pack may come back, and is useless without its delta bases
+ * (I19). Nothing says which those are, and a copy may build on any path. So every change stays that is large enough
+ * for a base, and no younger than that pack. Retention goes on for all others (I18).
  */
 export class HiddenLoans {
   /** By name: whether a pack hides its loans. */
   private readonly probed = new Map<string, Promise<boolean>>();
+  private readonly hiding = new WeakMap<Manifest, ListedPack[]>();
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
-  /** Those of the expired changes of one path that such a pack may borrow from. */
-  async lendersAmong(manifest: Manifest, expired: readonly Expired[], stretches: readonly Stretch[]) {
-    const lenders = new Set<Expired>();
+  /** Those of `changes` that such a pack may build on. */
+  async lendersAmong(manifest: Manifest, changes: readonly Expired[]): Promise<Set<Expired>> {
     // Captures and large transactions borrow from smaller files than journals do.
     const bytesMin = Math.min(LENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
-    const large = expired.filter(({ sizeBytes }) => sizeBytes >= bytesMin);
-    if (!allows(manifest, "loans") || large.length === 0) return lenders;
-    const byFirst = new Map(stretches.map((each) => [each.first, each]));
-    const borrowing = manifest.packs.filter(({ hasLoans }) => hasLoans !== false);
-    const isLarge = ({ pack, sizeBytes }: Stretch) => pack && sizeBytes >= bytesMin;
-    const byLast = new Map(
-      large.flatMap((each) => [each.first, each.last].map((revision) => [revision, each] as const)),
-    );
-    const { path } = large[0]!;
-    for (const change of stretches.filter(isLarge)) {
-      let next = byFirst.get(change.last + 1);
-      while (next && !next.pack) next = byFirst.get(next.last + 1);
-      if (next?.pack === change.pack) continue;
-      // A cache may still tell what a missing pack has.
-      let isHidden = false;
-      for (const pack of borrowing.filter(({ name }) => !next || name === next.pack))
-        isHidden ||= await this.hides(pack);
-      for (const revision of isHidden ? await this.withLenders(manifest, path, change) : [])
-        if (byLast.has(revision)) lenders.add(byLast.get(revision)!);
-    }
-    return lenders;
+    const large = changes.filter(({ sizeBytes }) => sizeBytes >= bytesMin);
+    const packs = large.length > 0 ? await this.hidingIn(manifest) : [];
+    // A pack is named after the generation before the one in which it first counted.
+    return new Set(large.filter(({ generation }) => packs.some(({ name }) => generation <= numberOf(name) + 1)));
   }
 
-  /** The last revision of a change, and those of its path that this one borrows from. */
-  private async withLenders(manifest: Manifest, path: FilePath, { pack, last }: Stretch): Promise<number[]> {
-    const { packs } = this.dependencies.archive;
-    const holder = manifest.packs.find(({ name }) => name === pack);
-    const found = holder && (await packs.find(holder, path, { revision: last }).catch(ignorePackDamage));
-    const { lenders = [] } = found && isBorrowed(found.body) ? await new Layouts(packs, manifest).of(found.body) : {};
-    return [last, ...lenders.flatMap((each) => (each.path === path ? each.revision : []))];
+  /** Whether such a pack may build on any revision of a deleted path. */
+  async mayNeed(manifest: Manifest, head: HeadEntry, throttle: Throttle): Promise<boolean> {
+    if ((await this.hidingIn(manifest)).length === 0) return false;
+    const { stretches } = await packedPath(this.dependencies, manifest, head.path, head, throttle);
+    return (await this.lendersAmong(manifest, tenuresOf(manifest, head.path, stretches))).size > 0;
+  }
+
+  private async hidingIn(manifest: Manifest): Promise<ListedPack[]> {
+    const known = this.hiding.get(manifest);
+    if (known) return known;
+    const packs = [];
+    for (const pack of allows(manifest, "loans") ? manifest.packs : [])
+      if (pack.hasLoans !== false && (await this.hides(pack))) packs.push(pack);
+    this.hiding.set(manifest, packs);
+    return packs;
   }
 
   private hides(pack: ListedPack): Promise<boolean> {

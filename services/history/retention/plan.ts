@@ -119,13 +119,19 @@ export class RetentionPlan {
     }
     // The path stays for now if it is hot, or its pack is not worth the copying. The pauses between the looks double.
     const pauseMs = Math.min(RETRY_MS, Math.max(this.dependencies.limits.compactMs, nowMs - forgetMs));
-    if (await livesOn(this.dependencies, head)) {
+    if (await this.isStillNeeded(head)) {
       const { expired, dueMs } = await this.judge(head);
-      // Nothing marks this path when the revision at its new name expires.
+      // Nothing marks this path when the revision at its new name expires, or a missing pack comes back.
       return { expired, dueMs: Math.min(dueMs, nowMs + pauseMs) };
     }
     this.hasMetLapsed = true;
     return { expired: lapsed, dueMs: nowMs + pauseMs };
+  }
+
+  /** Whether a deleted path whose time is over stays for a revision of another path. */
+  async isStillNeeded(head: HeadEntry): Promise<boolean> {
+    const { dependencies, manifest, throttle } = this;
+    return (await livesOn(dependencies, head)) || (await this.hiddenLoans.mayNeed(manifest, head, throttle));
   }
 
   /** All packed changes of a deleted path that may be forgotten; undefined for any other path. */
@@ -201,7 +207,7 @@ export class RetentionPlan {
     const unprotected = light
       .among(expiredWithMove(policy, tenures, stretches, this.nowMs))
       .filter((change) => !this.isProtected(change));
-    const lenders = await this.hiddenLoans.lendersAmong(packs, unprotected, stretches);
+    const lenders = await this.hiddenLoans.lendersAmong(packs, unprotected);
     const links = await this.moveLinks.pinnedAmong(packs, unprotected, stretches);
     const expired = unprotected.filter((change) => !lenders.has(change) && !links.has(change));
     if (expired.length > 0 && this.rememberedCount < REMEMBERED_MAX) {

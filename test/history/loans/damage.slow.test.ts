@@ -82,3 +82,26 @@ test("I19: a small file stays while the pack that borrows from it is away", asyn
   fs.renameSync(`${root}/away`, file);
   assert(bytes.equals(await revisionOf(await start(), "a", 2)));
 });
+
+for (const fate of ["overwritten", "deleted"])
+  test(`I19: the source of a copy is ${fate}, and stays while the pack of the copy is away`, async (t) => {
+    const { root, core, start, packs } = await site(t);
+    const bytes = noise("small", 5000);
+    const captureOf = async (files: Record<string, Buffer>): Promise<void> => {
+      plant(root, files);
+      await capture(core);
+    };
+    await captureOf({ a: bytes });
+    await captureOf({ copy: bytes });
+    const file = packs()[1]!;
+    for (const text of ["two", "three"]) await captureOf({ a: Buffer.from(text) });
+    if (fate === "deleted") fs.rmSync(`${root}/a`);
+    await captureOf({});
+    await core.history.setPolicies(() => [policy({ last: 2, deletedMs: 1 })]);
+    fs.renameSync(file, `${root}/away`);
+    const pruneSource = async () => await (await start()).history.applyRetention({ path: at("a"), dryRun: false });
+    await pruneSource();
+    fs.renameSync(`${root}/away`, file);
+    assert((await pruneSource()).revisionsRemoved > 0);
+    assert(bytes.equals(await revisionOf(await start(), "copy", 1)));
+  });
