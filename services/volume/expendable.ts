@@ -1,6 +1,7 @@
 import { mkdir, readdir, rename, unlink, writeFile } from "node:fs/promises";
 import { pulse } from "./pulse.js";
 import { readWhole, untilFresh } from "./stale-names.js";
+import { ruleOf } from "./store-names.js";
 import { succeeded, unless, type Volume } from "./volume.js";
 
 const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => pulse.watch(make()));
@@ -14,14 +15,15 @@ export class ExpendableFiles {
 
   constructor(
     private readonly volume: Volume,
-    directory: string,
+    private readonly directory: string,
   ) {
     this.at = volume.control(directory).at;
   }
 
   async list(): Promise<string[]> {
     const listing = call(() => readdir(this.at));
-    return (await unless(["ENOENT"], listing)) ?? [];
+    const own = ruleOf(this.directory)?.own;
+    return ((await unless(["ENOENT"], listing)) ?? []).filter((name) => own?.test(name) ?? true);
   }
 
   /** Throws ENOENT for a file that is missing. */

@@ -9,6 +9,7 @@ import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { naming } from "./denied.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun, onceForKindred } from "./dry-run.js";
+import { ownAmong, pastForeign } from "./foreign-names.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
@@ -103,7 +104,7 @@ export class PosixVolume implements Volume {
   }
 
   control(name: string): Name {
-    return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
+    return { at: `/proc/self/fd/${this.controlDirectory}/${name}`, place: name };
   }
 
   locate(path: FilePath): Promise<HeldName> {
@@ -287,7 +288,7 @@ export class PosixVolume implements Volume {
   }
 
   removeDirectory(name: Name): Promise<void> {
-    return this.directories.change(() => this.calls.rmdir(name.at), [name]);
+    return pastForeign(this, name, () => this.directories.change(() => this.calls.rmdir(name.at), [name]));
   }
 
   async stat(name: Name, isSibling?: boolean): Promise<Stat | undefined> {
@@ -307,7 +308,7 @@ export class PosixVolume implements Volume {
 
   async list(name: Name): Promise<string[] | undefined> {
     await this.caches?.beforeList(name.at);
-    return await unless(["ENOENT"], this.calls.readdir(name.at));
+    return ownAmong(name, await unless(["ENOENT"], this.calls.readdir(name.at)));
   }
 
   async syncDirectory(name: Name): Promise<void> {

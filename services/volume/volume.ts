@@ -10,6 +10,8 @@ import type { VolumeKind } from "./kind.js";
 /** A name that the calls below take. `at` is opaque outside this folder. */
 export interface Name {
   readonly at: string;
+  /** Of a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
+  readonly place?: string;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */

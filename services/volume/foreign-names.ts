@@ -1,0 +1,59 @@
+/** Entries that other programs leave in the store: `.DS_Store`, `@eaDir`, a ransom note. */
+import { ulid } from "ulid";
+import { MOVED_FOREIGN, ruleOf } from "./store-names.js";
+import { codeOf, type Name, succeeded, unless, type Volume } from "./volume.js";
+
+/** How much of a name stays in `found/`, so that the new one fits into 255 bytes. */
+const KEPT_CHARS_MAX = 50;
+
+/** A listing of `directory` without its foreign names. */
+export function ownAmong(directory: Name, names: string[] | undefined): string[] | undefined {
+  const rule = names?.length ? ruleOf(directory.place) : undefined;
+  return rule?.isFiltered ? names?.filter((name) => rule.own.test(name)) : names;
+}
+
+/** A name without a `place` is not filtered. */
+const listAll = async (volume: Volume, { at }: Name): Promise<string[]> =>
+  (await unless(["ENOTDIR", "ESTALE"], volume.list({ at }))) ?? [];
+
+/**
+ * Removes a directory by `remove`. If only foreign entries are left in it, they move to `found/` first: the commit
+ * protocol takes a directory that stays for an unfinished operation.
+ */
+export async function pastForeign(volume: Volume, directory: Name, remove: () => Promise<void>): Promise<void> {
+  try {
+    await remove();
+  } catch (error) {
+    const rule = ["ENOTEMPTY", "EEXIST"].includes(codeOf(error) ?? "") ? ruleOf(directory.place) : undefined;
+    const names = rule?.isFiltered ? await listAll(volume, directory) : [];
+    if (names.length === 0 || names.some((name) => rule?.own.test(name))) throw error;
+    await succeeded(volume.makeDirectory(volume.control("found")), ["EEXIST"]);
+    for (const name of names) {
+      const kept = `found/${MOVED_FOREIGN}${ulid()}.${name.replace(/[^\w.@-]/g, "_").slice(0, KEPT_CHARS_MAX)}`;
+      await succeeded(volume.rename(volume.control(`${directory.place}/${name}`), volume.control(kept)), ["ENOENT"]);
+    }
+    await remove();
+  }
+}
+
+async function* foreignBelow(volume: Volume, place: string, signal?: AbortSignal): AsyncGenerator<string> {
+  signal?.throwIfAborted();
+  const own = ruleOf(place)?.own;
+  for (const name of (await listAll(volume, volume.control(place))).sort()) {
+    const below = place === "." ? name : `${place}/${name}`;
+    if (!own?.test(name)) yield below;
+    else if (ruleOf(below)) yield* foreignBelow(volume, below, signal);
+  }
+}
+
+/** Searches the store. Returns a sentence about its foreign entries; undefined if it has none. */
+export async function describeForeign(volume: Volume, signal?: AbortSignal): Promise<string | undefined> {
+  let [first, count] = ["", 0];
+  for await (const place of foreignBelow(volume, ".", signal)) if (++count === 1) first = place;
+  if (count === 0) return undefined;
+  const what = `${JSON.stringify(first)}${count > 1 ? ` and ${count - 1} more` : ""}`;
+  return (
+    `Another program has put ${what} into .safefile. Safefile passes over such entries. ` +
+    "Keep that program out of .safefile, and delete them once `safefile verify` reports no loss."
+  );
+}

@@ -1,0 +1,84 @@
+/**
+ * The names that any version gives to files below `.safefile/` (docs/internals/storage-format.md). All others are
+ * foreign. A new kind of file needs a pattern here, or listings leave it out.
+ */
+
+const ID = "[0-9A-Z]{26}";
+const OPERATION = `${ID}\\.\\d+r?`;
+const HASH = "[0-9a-f]{40}";
+const SHARD = "[0-9a-f]{2}";
+const BATON = `\\d+(\\.(-|${OPERATION})){2}`;
+const DRAFT = `draft\\.${ID}`;
+const JOBS = "(captures|restores|tree-jobs)";
+
+/** Begins the name in `found/` of a foreign entry whose directory had to be removed. */
+export const MOVED_FOREIGN = "foreign.";
+
+const TOP = [
+  "staging|fenced|committed|batons|births|closed|journal|checkpoints|objects|uploads|imports|trees|history",
+  "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
+  `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
+  `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
+].join("|");
+
+/** Pairs of a directory and its own names. Listings of these directories leave all other names out. */
+const FILTERED = [
+  [`batons/${SHARD}/${HASH}`, `${BATON}|blank\\.${OPERATION}\\.\\d+`],
+  ["incarnations|members|closed|journal|checkpoints|staging", ID],
+  ["births", `(${OPERATION}(\\.\\d+)?|lost)\\.${HASH}`],
+  ["batons|objects", SHARD],
+  [`batons/${SHARD}`, `${HASH}|${SHARD}`],
+  [`batons/${SHARD}/${SHARD}`, `${HASH}\\.(born|${BATON})`],
+  [`objects/${SHARD}`, `${OPERATION}\\.\\d+(x\\d+)?`],
+  [`journal/${ID}`, "\\d{8,10}\\.log"],
+  [`staging/${ID}(/\\d+)?`, `${ID}\\..+|\\d+|checkpoint\\.\\d+|journal`],
+  ["committed|trees|imports", OPERATION],
+  [`committed/${OPERATION}`, "[wmdh]\\d+"],
+  [`committed/${OPERATION}/d\\d+`, "x"],
+  [`trees/${OPERATION}/(clear|put|gone)`, "\\d+"],
+  ["fenced|uploads", `(${ID}|r-${HASH})\\..+`],
+  ["generations|starts", "\\d+\\.[^.]+"],
+  ["history", `manifests|packs|baton\\.\\d+\\.${OPERATION}`],
+  ["history/manifests", `\\d+\\.${OPERATION}(\\.copy)?`],
+  ["history/packs", `(\\d+|draft)\\.${OPERATION}(\\.\\d+)*(\\.(heads|rewrite|capture))?`],
+  ["audit", `${ID}r?`],
+  [`audit/${ID}r?`, "\\d+\\.\\d+\\.log"],
+  ["lifted", "[0-9a-f-]+"],
+  [`${JOBS}/jobs/${ID}`, `job|cancel|\\d+|plan\\..+|${DRAFT}`],
+] as const;
+
+/** The readers of these directories select their names themselves. */
+const UNFILTERED = [
+  ["\\.", TOP],
+  [JOBS, "jobs|active|requests|schedules"],
+  [`${JOBS}/(jobs|active)`, ID],
+  [`${JOBS}/requests`, "[0-9a-f]+"],
+  ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
+  ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
+  ["locks", `.*${ID}.*`],
+  ["redis", "(connected|index)\\..+"],
+  ["clock", `trusted.*|.*${ID}.*`],
+  ["mirror", "(offered|status|draft)\\..+"],
+  ["reports", `\\d+\\.${ID}(\\.draft)?`],
+  ["notified", `${ID}_(open|over)|since\\.\\d+`],
+  ["reserve", "[a-z]+\\.\\d+(\\.written)?"],
+  ["found", `(?!${MOVED_FOREIGN}).*`],
+] as const;
+
+/** The name under which a client of NFS or FUSE keeps one of our files that is removed while it is open. */
+const STILL_OPEN = "\\.(nfs|fuse_hidden)[0-9a-f]+";
+
+export interface NameRule {
+  readonly own: RegExp;
+  readonly isFiltered: boolean;
+}
+
+const RULES = [...FILTERED, ...UNFILTERED].map(([directory, own], at) => ({
+  directory: new RegExp(`^(${directory})$`),
+  own: new RegExp(`^(${own}|${STILL_OPEN})$`, "s"),
+  isFiltered: at < FILTERED.length,
+}));
+
+/** Undefined for a directory that may hold any name, such as a staged tree. */
+export const ruleOf = (place: string | undefined): NameRule | undefined =>
+  place === undefined ? undefined : RULES.find(({ directory }) => directory.test(place));
