@@ -4,6 +4,7 @@ import { LimitExceededError, SafeOperationError } from "../errors/index.js";
 import { hasEnded } from "../jobs/job.js";
 import { ignoreDamagedJob, JobDamagedError } from "../jobs/job-files.js";
 import { isJobId, type JobStore } from "../jobs/job-store.js";
+import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import { excludesFor } from "../model/exclude.js";
 import { byBytes, isWithin } from "../model/path.js";
 import { pointsMaxOf } from "../model/restore-points.js";
@@ -101,6 +102,7 @@ export class ScheduleStore {
     await files.makeDirectory(DIRECTORY);
     await files.sync(".");
     await files.replace(DIRECTORY, name, schedule);
+    await new ScheduleFiles(files.volume).dropTombstones(`${SCHEDULES}/${name}`);
     for (const each of await files.list(DIRECTORY)) {
       const [kind, id = ""] = each.split(".");
       if (kind === "draft" && isJobId(id) && decodeTime(id) + DRAFT_MS_MAX < Date.now())
@@ -113,8 +115,7 @@ export class ScheduleStore {
     const { files } = this.jobs;
     const file = `${DIRECTORY}/${nameOf(path)}`;
     if (!(await files.has(file))) return false;
-    await files.remove(file);
-    await files.sync(DIRECTORY);
+    await new ScheduleFiles(files.volume).remove(`${SCHEDULES}/${nameOf(path)}`);
     return true;
   }
 

@@ -31,7 +31,7 @@ export class JobFiles {
   private readonly top: string;
 
   constructor(
-    private readonly volume: Volume,
+    readonly volume: Volume,
     private readonly kind: JobWords,
   ) {
     this.top = directoryOf(kind.noun);
@@ -43,8 +43,9 @@ export class JobFiles {
 
   /** Makes the directories that all jobs share. */
   async prepare(): Promise<void> {
-    if (this.hasDirectories) return;
     const { volume } = this;
+    // Another program may have removed them, above all this one, which is mostly empty.
+    if (this.hasDirectories && (await volume.stat(this.at("active")))) return;
     await succeeded(volume.makeDirectory(volume.control(this.top)), ["EEXIST"]);
     for (const name of ["jobs", "active", "requests"]) await this.makeDirectory(name);
     for (const name of [this.top, "."]) await volume.syncDirectory(volume.control(name));

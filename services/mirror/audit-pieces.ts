@@ -30,6 +30,16 @@ export function parsePieceKey(key: string): (AuditPiece & { place: string; first
   return place ? { key, place, firstMs: Number(firstMs), from: Number(from), to: Number(to) } : undefined;
 }
 
+/** `pieces` are sorted by their beginning, and the longest first. */
+export function coverOf(pieces: readonly AuditPiece[]): AuditPiece[] {
+  const cover: AuditPiece[] = [];
+  for (const piece of pieces) {
+    const end = cover.at(-1)?.to ?? 0;
+    if (piece.from <= end && piece.to > end) cover.push(piece);
+  }
+  return cover;
+}
+
 /** By chain, and oldest first. */
 export async function mirroredSegments(store: MirrorSource, signal?: AbortSignal): Promise<MirroredSegment[]> {
   const found = [];
@@ -39,14 +49,8 @@ export async function mirroredSegments(store: MirrorSource, signal?: AbortSignal
   }
   found.sort((left, right) => left.from - right.from || right.to - left.to);
   const segments = [...Map.groupBy(found, ({ place }) => place)].map(([place, pieces]) => {
-    const cover: AuditPiece[] = [];
-    let sizeBytes = 0;
-    for (const piece of pieces) {
-      if (piece.from > sizeBytes || piece.to <= sizeBytes) continue;
-      cover.push(piece);
-      sizeBytes = piece.to;
-    }
-    return { place, firstMs: pieces[0]!.firstMs, cover, sizeBytes, pieces };
+    const cover = coverOf(pieces);
+    return { place, firstMs: pieces[0]!.firstMs, cover, sizeBytes: cover.at(-1)?.to ?? 0, pieces };
   });
   return segments.sort((left, right) => (left.place < right.place ? -1 : 1));
 }

@@ -5,6 +5,7 @@ import { chainsOn, readSegment, type Segment, segmentsOf } from "../monitoring/a
 import { unless } from "../volume/volume.js";
 import { mirroredSegments, pieceKey } from "./audit-pieces.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
+import { isForeignObject, isOutOfReach } from "./reader.js";
 import { sealed } from "./sealed.js";
 
 interface Tail {
@@ -46,8 +47,7 @@ export class AuditShipper {
 
   /** All chains go together, because the seals of each name entries of the others. */
   async ship(signal: AbortSignal): Promise<void> {
-    const { store } = this.dependencies;
-    this.shipped ??= new Map((await mirroredSegments(store, signal)).map(({ place, sizeBytes }) => [place, sizeBytes]));
+    this.shipped ??= await this.listShipped(signal);
     const { shipped } = this;
     if (!(await this.isDue())) return;
     await eachOf(await this.tails(shipped), PARALLEL, async ({ segment, from, isOpen }) => {
@@ -65,6 +65,24 @@ export class AuditShipper {
     const segment = (await segmentsOf(volume, place.split("/")[1]!)).find(({ name }) => name === place);
     const own = segment && (await readSegment(volume, segment));
     return !!own && !own.isDamaged && own.endOffset >= sizeBytes && (await this.send(place, 0, sizeBytes, signal));
+  }
+
+  /** A foreign object may be named like a piece. So before a segment is continued, its last piece has to read. */
+  private async listShipped(signal: AbortSignal): Promise<Map<string, number>> {
+    const { volume, store, reader } = this.dependencies;
+    const shipped = new Map<string, number>();
+    for (const segment of await mirroredSegments(store, signal)) {
+      const { place, cover, sizeBytes } = segment;
+      const [own, last] = [await volume.stat(volume.control(place)), cover.at(-1)];
+      shipped.set(place, sizeBytes);
+      try {
+        if (own && last && own.sizeBytes !== sizeBytes) await reader.unseal(last.key, signal);
+      } catch (error) {
+        if (!isOutOfReach(error)) throw error;
+        if (isForeignObject(error)) shipped.set(place, (await reader.segment(segment, signal)).bytes.length);
+      }
+    }
+    return shipped;
   }
 
   /** False if retention has removed the segment. */

@@ -40,8 +40,10 @@ export class Expiry {
   async removeStates(sinceMs: number, signal: AbortSignal, present?: Manifest): Promise<Expired> {
     const { reader, store, sealer } = this.dependencies;
     const names = await reader.names(signal);
-    const at = names.findIndex(({ timeMs, isPartial }) => timeMs <= sinceMs && !isPartial);
-    const oldest = names.at(at) && (await reader.open(names.at(at)!, signal));
+    const old = names.filter(({ timeMs, isPartial }) => timeMs <= sinceMs && !isPartial);
+    const counted = await reader.firstOf(old, signal);
+    const at = names.findIndex(({ key }) => key === counted?.key);
+    const oldest = counted ?? (await reader.firstOf(names.toReversed(), signal));
     if (oldest?.format.volumeId !== sealer.volumeId) return NOTHING_EXPIRED;
     const newest = names[0] && names[0].key !== oldest.key ? await reader.open(names[0], signal) : oldest;
     const inventory = await reader.inventory(signal);

@@ -2,7 +2,7 @@ import { eachOf } from "../model/each.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
 import { holds, type Inventory, isOutOfReach } from "./reader.js";
 import { filesOf, type MirrorFile, type State } from "./state.js";
-import { MirrorStoreError, type StoredFile } from "./stores/store.js";
+import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
 
 /** How many files a round asks for when no caller waits. A larger state takes several rounds. */
 const CHECKED_MAX = 64;
@@ -10,6 +10,11 @@ const CHECKS_PARALLEL = 8;
 
 /** Listings and single answers of one server differ in how exact their times are. */
 const secondOf = (file: StoredFile | undefined): number => Math.floor((file?.storedMs ?? 0) / 1_000);
+
+/** Such a file counts as missing, and so is sent again. */
+function ignoreDenied(error: unknown): undefined {
+  if (!(error instanceof MirrorFileDeniedError)) throw error;
+}
 
 /**
  * What the shipper knows the mirror to have. No file of a mirror ever changes. So one that the store shows as changed, or
@@ -70,14 +75,14 @@ export class Holdings {
     const { store, reader } = dependencies;
     const files = filesOf(state);
     await eachOf(this.dueOf(files, isThorough), CHECKS_PARALLEL, async ({ key }) => {
-      const [known, found] = [inventory.get(key), await store.stat(key, signal)];
+      const [known, found] = [inventory.get(key), await store.stat(key, signal).catch(ignoreDenied)];
       if (!found) return void inventory.delete(key);
       // Some servers name the class of an object only in listings.
       const staysArchived = known?.isArchived === true && secondOf(known) === secondOf(found);
       inventory.set(key, staysArchived ? { ...found, isArchived: true } : found);
     });
     const lacking = await this.lackingOf(files, signal);
-    const own = await store.stat(state.key, signal);
+    const own = await store.stat(state.key, signal).catch(ignoreDenied);
     const isThere = own && !own.isArchived && (await this.isSound(own, () => reader.unseal(own.key, signal)));
     const gone = lacking.map(({ key }) => key).filter((key) => !state.lost.includes(key));
     return isThere ? gone : [...gone, state.key];

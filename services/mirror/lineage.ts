@@ -1,8 +1,11 @@
+import { hash } from "node:crypto";
 import { numberOf } from "../history/manifest/manifests.js";
+import { shellWord } from "../model/shell-word.js";
+import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { orFromReserve } from "../volume/spending.js";
-import { succeeded } from "../volume/volume.js";
+import { succeeded, type Volume } from "../volume/volume.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
-import { isOutOfReach } from "./reader.js";
+import { isForeignObject, isOutOfReach } from "./reader.js";
 import type { State, StateName } from "./state.js";
 
 const NOTE = /^offered\.([0-9a-f]+)\.(.+)$/;
@@ -15,7 +18,7 @@ const COARSE_MS = 1_000;
 export class MirrorRefusedError extends Error {
   constructor(url: string, what: string) {
     super(
-      `The mirror ${url} holds ${what}, so it is left as it is. If that history is the one you want, rebuild a volume from it. Otherwise set a new mirrorUrl.`,
+      `The mirror ${url} holds ${what}, so it is left as it is. If that history is the one you want, stop the replicas and run \`safefile-server rebuild DIR --from ${shellWord(url)} --in-place\`. Otherwise set a new mirrorUrl.`,
     );
     this.name = "MirrorRefusedError";
   }
@@ -34,7 +37,10 @@ export interface Newest {
  * name of its manifest. So a copy of the volume, or an older backup, knows no state that was shipped after it was made.
  */
 export class Lineage {
-  constructor(private readonly dependencies: MirrorDependencies) {}
+  constructor(
+    private readonly dependencies: MirrorDependencies,
+    private readonly onForeign: (key: string) => void,
+  ) {}
 
   /** The newest state in the mirror; `known` if that is still so, for one short listing. Throws MirrorRefusedError. */
   async newest(known: Newest | undefined, signal: AbortSignal, besideKey?: string): Promise<Newest | undefined> {
@@ -46,8 +52,10 @@ export class Lineage {
       const name = (known && (await first(known.name.key.slice(0, -1)))) ?? (await first());
       if (!name) return undefined;
       if (name.key === known?.name.key) return known;
+      let problem: unknown;
       const state = await reader.open(name, signal).catch((error: unknown) => {
         if (!isOutOfReach(error)) throw error;
+        problem = error;
         return undefined;
       });
       if (state && state.format.volumeId !== sealer.volumeId)
@@ -55,6 +63,11 @@ export class Lineage {
       if (await this.isOwn(name)) return { name, state };
       if (name.key === unknown || look === LOOKS_MAX) {
         if (state && (await this.wasPassed(name))) return { name, state, isPutBack: true };
+        if (await this.isForeign(name, problem, signal)) {
+          reader.foreign.add(name.key);
+          this.onForeign(name.key);
+          return await this.newest(known, signal, besideKey);
+        }
         const when = (await this.isBehind(name)) ? "an earlier" : "a later";
         const whose = state ? `a copy of this volume, or ${when} state of it` : "another volume, or a copy of this one";
         throw new MirrorRefusedError(store.url, `a state of ${new Date(name.timeMs).toISOString()} from ${whose}`);
@@ -93,15 +106,7 @@ export class Lineage {
 
   /** Call this before the state of that manifest is put, or a prune removes what only earlier ones name. */
   async offer(manifestName: string): Promise<void> {
-    const { volume, locationId } = this.dependencies;
-    await orFromReserve(async () => {
-      if (await succeeded(volume.makeDirectory(volume.control(NOTES)), ["EEXIST"]))
-        await volume.syncDirectory(volume.control("."));
-      const note = volume.control(`${NOTES}/offered.${locationId}.${manifestName}`);
-      // Tools that tidy up delete empty files.
-      await succeeded(volume.createWith(note, "The mirror may have the manifest in this name.\n", true), ["EEXIST"]);
-    });
-    await volume.syncDirectory(volume.control(NOTES));
+    await noteOffer(this.dependencies.volume, this.dependencies.locationId, manifestName);
   }
 
   /**
@@ -141,11 +146,48 @@ export class Lineage {
     return notes.length > 0 && (await this.isBehind(name));
   }
 
-  private async notes() {
-    const { volume } = this.dependencies;
-    return ((await volume.list(volume.control(NOTES))) ?? []).flatMap((leaf) => {
-      const [, location, manifestName] = NOTE.exec(leaf) ?? [];
-      return manifestName ? { leaf, location, manifestName } : [];
-    });
+  private notes() {
+    return notesOn(this.dependencies.volume);
   }
+
+  /**
+   * Whether `name`, which the volume does not know, is no state at all. An earlier one has to read: otherwise the
+   * credentials may be unable to read the states of another volume.
+   */
+  private async isForeign(name: StateName, error: unknown, signal: AbortSignal): Promise<boolean> {
+    const { reader } = this.dependencies;
+    if (!isForeignObject(error)) return false;
+    const earlier = (await reader.names(signal)).filter(({ key }) => key < name.key);
+    return (await reader.firstOf(earlier, signal).catch(() => undefined)) !== undefined;
+  }
+}
+
+export const locationIdOf = (url: string): string => hash("sha256", url).slice(0, 16);
+
+/** Whether the volume has offered that state to a mirror, or a later one. */
+export const wasOffered = async (volume: Volume, { epoch }: StateName): Promise<boolean> =>
+  (await notesOn(volume)).some(({ manifestName }) => numberOf(manifestName) >= epoch);
+
+/** Lets a store that was made again from its mirror go on behind the state `last`, under the volume's old id. */
+export async function continueMirror(volume: Volume, url: string, last: StateName): Promise<void> {
+  await noteOffer(volume, locationIdOf(url), last.manifestName);
+  await new RebuildMark(volume).set();
+}
+
+async function noteOffer(volume: Volume, locationId: string, manifestName: string): Promise<void> {
+  await orFromReserve(async () => {
+    if (await succeeded(volume.makeDirectory(volume.control(NOTES)), ["EEXIST"]))
+      await volume.syncDirectory(volume.control("."));
+    const note = volume.control(`${NOTES}/offered.${locationId}.${manifestName}`);
+    // Tools that tidy up delete empty files.
+    await succeeded(volume.createWith(note, "The mirror may have the manifest in this name.\n", true), ["EEXIST"]);
+  });
+  await volume.syncDirectory(volume.control(NOTES));
+}
+
+async function notesOn(volume: Volume) {
+  return ((await volume.list(volume.control(NOTES))) ?? []).flatMap((leaf) => {
+    const [, location, manifestName] = NOTE.exec(leaf) ?? [];
+    return manifestName ? { leaf, location, manifestName } : [];
+  });
 }

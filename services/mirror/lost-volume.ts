@@ -3,49 +3,65 @@
  * can tell them apart.
  */
 import type { Config } from "../config/config.js";
-import { mirrorProblem } from "../config/mirror.js";
+import { rebuildCommand } from "../config/rebuild-command.js";
 import { shellWord } from "../model/shell-word.js";
 import { wasServed } from "../storage/protocol/format.js";
-import { namesInTarget } from "../volume/fill/target.js";
 import { hasControl } from "../volume/is-volume.js";
 import { PosixVolume } from "../volume/posix.js";
 import { CONTROL } from "../volume/root.js";
-import { unless } from "../volume/volume.js";
+import { unless, type Volume } from "../volume/volume.js";
 import { lastArrivalIn } from "./past-bucket.js";
 import { MirrorReader } from "./reader.js";
+import { StoreRemains } from "./store-remains.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
 
 /** `openRoot` refuses such a directory, and says why. */
 const UNUSABLE = ["ENOENT", "ENOTDIR", "EACCES"];
 
+const OUTDATED = "outdated";
+
+type Loss = "absent" | "wiped" | "outdated";
+
 export class NewVolumeRefusedError extends Error {}
 
 /**
  * Call this before the directory is opened, which makes it a volume. A new one may begin only if its mirror answers and has
- * no state, or is not made yet. A volume that exists needs no answer. Changes nothing. Throws NewVolumeRefusedError, or
- * NamedFileError.
+ * no state, or is not made yet. A volume that exists needs no answer, but is refused if its store is wiped or outdated
+ * and the mirror has a state. Changes nothing. Throws NewVolumeRefusedError, or NamedFileError.
  */
 export async function assertNotLost(config: Config): Promise<void> {
-  if (config.mirrorUrl === undefined || !(await wouldBegin(config))) return;
+  const found = config.mirrorUrl === undefined ? undefined : await lossIn(config);
+  if (!found) return;
   const store = (await openMirrorStore(config))!;
-  const objection = await objectionOf(store, config).finally(() => store.close());
+  const objection = await objectionOf(store, config, found).finally(() => store.close());
   // A replica that started at the same time may have made the volume, and shipped its first state.
-  if (objection && (await wouldBegin(config))) throw new NewVolumeRefusedError(objection);
+  if (objection && (await lossIn(config))) throw new NewVolumeRefusedError(objection);
 }
 
-async function wouldBegin({ volumeRoot, volumeKind }: Config): Promise<boolean> {
+/** Keeps replicas from serving an older copy that has replaced the store under one of them. */
+export async function markOutdated(volume: Volume): Promise<void> {
+  await volume.createWith(
+    volume.control(OUTDATED),
+    "An older copy has replaced this store while it was served.\n",
+    true,
+  );
+}
+
+async function lossIn({ volumeRoot, volumeKind }: Config): Promise<Loss | undefined> {
   const has = await unless(UNUSABLE, hasControl(volumeRoot));
-  if (!has) return has === false;
+  if (!has) return has === false ? "absent" : undefined;
   const volume = await PosixVolume.open(volumeRoot, volumeKind, () => undefined);
   try {
-    return !(await volume.isThere(volume.control("format"))) && !(await wasServed(volume));
+    if (!(await volume.isThere(volume.control("format"))) && !(await wasServed(volume))) return "absent";
+    if (await volume.isThere(volume.control(OUTDATED))) return "outdated";
+    return (await new StoreRemains(volume).isWiped()) ? "wiped" : undefined;
   } finally {
     await volume.close();
   }
 }
 
-async function objectionOf(store: MirrorStore, config: Config): Promise<string | undefined> {
+async function objectionOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | undefined> {
   const { volumeRoot } = config;
   try {
     // Names need no key, and a damaged state counts, too.
@@ -54,16 +70,24 @@ async function objectionOf(store: MirrorStore, config: Config): Promise<string |
     // The server's times may be whole seconds.
     const asOf = deletedMs === undefined ? undefined : new Date(deletedMs + 1_000).toISOString();
     if (!newest && !asOf) return undefined;
+    const way = `Stop all replicas, and run ${rebuildCommand(config, asOf)}.`;
+    if (loss === "wiped") return `The files in ${volumeRoot}/${CONTROL} are deleted or overwritten. ${way}`;
+    if (loss === "outdated")
+      return (
+        `An older copy has replaced ${volumeRoot}/${CONTROL} while it was served. ${way} ` +
+        `To go on with that copy instead, delete ${CONTROL}/${OUTDATED}.`
+      );
     const what = newest
       ? `holds one, with a state of ${new Date(newest.timeMs).toISOString()}`
       : "has held one: its states are deleted, and the bucket has their versions";
     return (
       `${volumeRoot} holds no volume, but its mirror ${store.url} ${what}. ` +
-      `Nothing was changed. If a mount is missing, mount it. ${await rebuildAdvice(config, asOf)} ` +
+      `Nothing was changed. If a mount is missing, mount it. ${rebuildAdvice(config, asOf)} ` +
       "To start a new volume on purpose, set another mirrorUrl."
     );
   } catch (error) {
     if (!(error instanceof MirrorStoreError)) throw error;
+    if (loss !== "absent") return undefined;
     // If this fails, too, the first error tells more.
     if (await store.isNotMadeYet?.().catch(() => false)) return undefined;
     return (
@@ -79,13 +103,7 @@ function unlessRefused(error: unknown): undefined {
 }
 
 /** How to get back the volume of a directory that holds none. */
-export async function rebuildAdvice(config: Config, asOf?: string): Promise<string> {
-  const { volumeRoot, mirrorUrl } = config;
-  // A URL with a problem may hold a secret.
-  const from = mirrorUrl === undefined || mirrorProblem(config) ? "MIRROR_URL" : shellWord(mirrorUrl);
-  const rebuild = (directory: string): string =>
-    `\`safefile-server rebuild ${directory} --from ${from}${asOf ? ` --as-of ${asOf}` : ""}\``;
-  const names = (await unless(UNUSABLE, namesInTarget(volumeRoot))) ?? [];
-  if (names.every((name) => name === CONTROL)) return `If the volume is lost, run ${rebuild(shellWord(volumeRoot))}.`;
-  return `If only its ${CONTROL} is lost, run ${rebuild("NEW_DIRECTORY")}, and move the ${CONTROL} from there into ${volumeRoot}: the files stay as they are.`;
+export function rebuildAdvice(config: Config, asOf?: string): string {
+  const general = `\`safefile-server rebuild ${shellWord(config.volumeRoot)} --from MIRROR_URL --in-place\``;
+  return `If the volume or its ${CONTROL} is lost, run ${rebuildCommand(config, asOf) ?? general}.`;
 }

@@ -1,4 +1,3 @@
-import { hash } from "node:crypto";
 import { once } from "node:events";
 import { DrainingError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
@@ -13,7 +12,7 @@ import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependen
 import { type Note, NoteFile } from "./duty.js";
 import { type Expired, Expiry, NOTHING_EXPIRED } from "./expiry.js";
 import { isBroken } from "./files.js";
-import { MirrorRefusedError } from "./lineage.js";
+import { locationIdOf, MirrorRefusedError } from "./lineage.js";
 import { MirrorReader } from "./reader.js";
 import { SelfRepair } from "./self-repair.js";
 import { MirrorIncompleteError, Shipper } from "./shipper.js";
@@ -85,7 +84,7 @@ export class Mirror {
     this.dependencies = {
       ...{ ...parts, limits, store, reader: new MirrorReader(store, keys) },
       sealer: { volumeId, keys, nextOperation: () => incarnation.nextOperation() },
-      locationId: hash("sha256", store.url).slice(0, 16),
+      locationId: locationIdOf(store.url),
     };
     this.shipper = new Shipper(this.dependencies, {
       empty: () => {
@@ -94,6 +93,7 @@ export class Mirror {
         this.note = { ...this.note, wholeMs: undefined, stateMs: undefined, sinceMs: Date.now() };
       },
       harmed: (what) => listener.harmed(what),
+      fetched: (place) => listener.fetched(place),
     });
     this.notes = new NoteFile(this.dependencies);
     this.expiry = new Expiry(this.dependencies);

@@ -4,7 +4,7 @@ import type { PackKey } from "../history/packs/keys.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { eachOf } from "../model/each.js";
 import { succeeded, type Volume } from "../volume/volume.js";
-import { type MirroredSegment, mirroredSegments } from "./audit-pieces.js";
+import { coverOf, type MirroredSegment, mirroredSegments } from "./audit-pieces.js";
 import { MirrorDamagedError } from "./blocks.js";
 import { checked } from "./files.js";
 import { unsealed } from "./sealed.js";
@@ -19,6 +19,7 @@ import {
   type StateName,
 } from "./state.js";
 import {
+  MirrorFileDeniedError,
   MirrorFileMissingError,
   MirrorFileUnreadableError,
   type MirrorSource,
@@ -45,6 +46,10 @@ export const isOutOfReach = (
 ): error is MirrorDamagedError | MirrorFileMissingError | MirrorFileUnreadableError | PackRefusedError =>
   isUnusable(error) || error instanceof MirrorFileUnreadableError || error instanceof PackRefusedError;
 
+/** The object under that key is not what a shipper has put there. */
+export const isForeignObject = (error: unknown): boolean =>
+  error instanceof MirrorDamagedError || error instanceof MirrorFileDeniedError;
+
 interface FetchOptions {
   readonly signal?: AbortSignal;
   readonly onBytes?: (sizeBytes: number) => void;
@@ -52,6 +57,9 @@ interface FetchOptions {
 
 /** Reads a mirror, and trusts no byte before its digest. Each method may throw MirrorStoreError. */
 export class MirrorReader {
+  /** The keys of foreign objects that are named like states. `names` leaves them out. */
+  readonly foreign = new Set<string>();
+
   constructor(
     readonly store: MirrorSource,
     readonly keys: readonly PackKey[],
@@ -62,7 +70,7 @@ export class MirrorReader {
     const names: StateName[] = [];
     for await (const { key } of this.store.list(STATES, signal, afterKey)) {
       const name = parseStateKey(key);
-      if (name) names.push(name);
+      if (name && !this.foreign.has(key)) names.push(name);
     }
     return names.sort((left, right) => (left.key < right.key ? 1 : -1));
   }
@@ -83,12 +91,20 @@ export class MirrorReader {
 
   /** The newest state that reads, whether or not its files are there. A missing key is thrown: it is no damage. */
   async newest(): Promise<State | undefined> {
-    for (const name of await this.names())
+    return await this.firstOf(await this.names());
+  }
+
+  /** The first of these states that reads. If none does, a refusal is thrown: the credentials may lack a right. */
+  async firstOf(names: readonly StateName[], signal?: AbortSignal): Promise<State | undefined> {
+    let denied: Error | undefined;
+    for (const name of names)
       try {
-        return await this.open(name);
+        return await this.open(name, signal);
       } catch (error) {
-        if (!isUnusable(error)) throw error;
+        if (error instanceof MirrorFileDeniedError) denied ??= error;
+        else if (!isUnusable(error)) throw error;
       }
+    if (denied) throw denied;
     return undefined;
   }
 
@@ -142,20 +158,28 @@ export class MirrorReader {
     }
   }
 
-  /** The bytes of a segment up to the first piece that does not read. */
-  async segment({ cover, sizeBytes }: MirroredSegment, signal?: AbortSignal) {
-    const bytes = Buffer.alloc(sizeBytes);
-    const problems: (Error | undefined)[] = [];
-    await eachOf(cover, PIECES_PARALLEL, async ({ key, from }, at) => {
-      try {
-        (await this.unseal(key, signal)).copy(bytes, from);
-      } catch (error) {
-        if (!isOutOfReach(error)) throw error;
-        problems[at] = error;
+  /** The bytes of a segment as far as pieces that read cover it. `problem` is the error of a piece that does not. */
+  async segment({ pieces }: MirroredSegment, signal?: AbortSignal) {
+    const read = new Map<string, Buffer>();
+    const problems = new Map<string, Error>();
+    for (;;) {
+      const cover = coverOf(pieces.filter(({ key }) => !problems.has(key)));
+      const unread = cover.filter(({ key }) => !read.has(key));
+      if (unread.length === 0) {
+        const parts = cover.map(({ key, from }, at) => read.get(key)!.subarray((cover[at - 1]?.to ?? 0) - from));
+        return { bytes: Buffer.concat(parts), problem: pieces.map(({ key }) => problems.get(key)).find(Boolean) };
       }
-    });
-    const at = problems.findIndex(Boolean);
-    return { bytes: at < 0 ? bytes : bytes.subarray(0, cover[at - 1]?.to ?? 0), problem: problems[at] };
+      await eachOf(unread, PIECES_PARALLEL, async ({ key, from, to }) => {
+        try {
+          const bytes = await this.unseal(key, signal);
+          if (bytes.length !== to - from) throw new MirrorDamagedError(key, "its size does not match its name");
+          read.set(key, bytes);
+        } catch (error) {
+          if (!isOutOfReach(error)) throw error;
+          problems.set(key, error);
+        }
+      });
+    }
   }
 
   /** The whole content of a state or of a piece of the audit trail. */

@@ -5,13 +5,17 @@ import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import type { Packs } from "../history/packs/packs.js";
 import { isUnreadable } from "../integrity/verify/scope.js";
+import { ScheduleFiles, treeOf } from "../jobs/schedule-files.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";
 import { succeeded } from "../volume/volume.js";
 import { Fetching } from "./fetching.js";
 import { isSound } from "./files.js";
+import { continueMirror } from "./lineage.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { fileOfPack, type MirrorFile, type State } from "./state.js";
+
+export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 
 export interface RepairSteps {
   /** Prints `text`. A dry run leaves out `act`. */
@@ -20,7 +24,7 @@ export interface RepairSteps {
   readonly readsContents: boolean;
 }
 
-/** Each method may throw MirrorStoreError, but calls the mirror only if the volume has lost something. */
+/** Each method may throw MirrorStoreError. */
 export class MirrorRepair {
   private readonly fetching: Fetching;
   /** How many files it has fetched, or would fetch. */
@@ -49,19 +53,27 @@ export class MirrorRepair {
   }
 
   /** For a volume without its manifest: fetches the files of its newest state. The repair then decides which count. */
-  async fetchNewest(volumeId: string): Promise<void> {
-    const state = await this.reader.newest();
-    if (state?.format.volumeId !== volumeId) return;
+  async fetchNewest(state: State): Promise<void> {
     await this.keep(state);
     await this.fetchFor(state.manifest);
   }
 
+  async fetchSchedules({ schedules, timeMs }: State): Promise<void> {
+    const files = new ScheduleFiles(this.packs.volume);
+    for (const file of await files.lostAmong(schedules, timeMs)) {
+      const text = `fetch the schedule of ${JSON.stringify(treeOf(file.text) || ".")} from the mirror`;
+      await this.steps.step(text, () => files.putBack(file));
+    }
+  }
+
   /** A repair takes pins and snapshots from the newest manifest that reads, also in `found/`. */
-  private async keep({ manifestName, manifest }: State): Promise<void> {
+  private async keep(state: State): Promise<void> {
+    const { manifestName, manifest } = state;
     const { volume } = this.packs;
-    const name = `${FOUND}/history.manifests.${manifestName}`;
+    const name = fetchedManifestName(manifestName);
     if (await volume.stat(volume.control(name))) return;
     await this.steps.step(`fetch the manifest ${manifestName} from the mirror to ${FOUND}/`, async () => {
+      await continueMirror(volume, this.reader.store.url, state);
       await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]);
       const draft = volume.control(`fenced/${this.steps.nextOperation()}.fetched`);
       await volume.createWith(draft, encodeManifest(manifestName, manifest).toString(), true);

@@ -1,4 +1,5 @@
 import type { Current } from "../history/manifest/manifests.js";
+import { SCHEDULES } from "../jobs/schedule-files.js";
 import { capturedUntil } from "../model/captured-state.js";
 import { isIncarnationId } from "../model/operation.js";
 import { SUSPECTS_NAME } from "../monitoring/incidents/suspects.js";
@@ -8,8 +9,6 @@ import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
 import type { State } from "./state.js";
-
-const SCHEDULES = "captures/schedules";
 
 /** A state that the volume has had, on its way to the mirror. */
 export type Shipment = Pick<State, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;

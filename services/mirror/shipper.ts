@@ -2,9 +2,11 @@ import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import { isPackDamage } from "../history/packs/failures.js";
 import { PackDamagedError } from "../history/packs/pack.js";
+import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { openFormat } from "../storage/protocol/format.js";
+import { orFromReserve } from "../volume/spending.js";
 import { AuditShipper } from "./audit-shipper.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
 import { isBroken, objectsOf, readOwn } from "./files.js";
@@ -49,6 +51,8 @@ export interface ShipperListener {
   empty(): void;
   /** Someone else has taken something from it. `what` follows its name in a sentence. */
   harmed(what: string): void;
+  /** A schedule that the volume had lost is back from the mirror. */
+  fetched(place: string): void;
 }
 
 /** Compaction has replaced a file of the shipment before it was sent. */
@@ -78,7 +82,7 @@ export class Shipper {
   ) {
     this.holdings = new Holdings(dependencies);
     this.shipments = new Shipments(dependencies);
-    this.lineage = new Lineage(dependencies);
+    this.lineage = new Lineage(dependencies, (key) => listener.harmed(`holds a foreign object, ${key}`));
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));
   }
 
@@ -168,6 +172,7 @@ export class Shipper {
   private async shipState(signal: AbortSignal): Promise<Shipment> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const shipment = (await this.shipments.present()) ?? (await this.shipments.take(signal));
+      if (await this.mendSchedules(shipment)) continue;
       try {
         if (await this.shipOnce(shipment, signal)) return shipment;
       } catch (error) {
@@ -175,6 +180,20 @@ export class Shipper {
       }
     }
     throw new Error(`compaction or another replica was faster than the transfer, ${ATTEMPTS_MAX} times in a row`);
+  }
+
+  /** The loss of a schedule must not follow into the mirror. True if one was put back, so that `shipment` lacks it. */
+  private async mendSchedules({ schedules }: Shipment): Promise<boolean> {
+    const state = this.newest?.state;
+    if (!state) return false;
+    const files = new ScheduleFiles(this.dependencies.volume);
+    const changed = state.schedules.filter(({ text }) => !schedules.some((each) => each.text === text));
+    const lost = await files.lostAmong(changed, state.timeMs);
+    for (const file of lost) {
+      await orFromReserve(() => files.putBack(file));
+      this.listener.fetched(file.place);
+    }
+    return lost.length > 0;
   }
 
   /** False if the mirror has changed meanwhile, or another replica is about to change it. */

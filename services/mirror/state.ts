@@ -12,7 +12,7 @@ export const PACKS = "packs";
 export const OBJECTS = "objects";
 
 const EPOCH_DIGITS = 12;
-const KEY = /^manifests\/(\d{12})\.([0-9A-Z]{26}\.\d+)\.(\d+)\.(\d+)(\.partial)?$/;
+const KEY = /^manifests\/(\d{12})\.([0-9A-Z]{26}\.\d+)\.(\d{1,15})\.(\d{1,15})(\.partial)?$/;
 
 /** What a listing tells of a state. Keys sort by the order of the manifests. */
 export interface StateName {

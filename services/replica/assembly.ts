@@ -13,6 +13,7 @@ import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
+import { within } from "../model/waiting.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../monitoring/telemetry/observer.js";
@@ -43,6 +44,7 @@ import { readPackKeys } from "./pack-keys.js";
 import { type Served, serve } from "./serving.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
+import { StoreGuard } from "./store-guard.js";
 
 /** How much the times of files lag behind the clock of the same host. */
 const CLOCK_MS = 50;
@@ -55,6 +57,7 @@ export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly placement: Placement;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
+  readonly guard: StoreGuard;
 }
 
 /** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
@@ -106,11 +109,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     }
     // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
     parts.server.disconnect();
-    setTimeout(() => state.leave(reason), FAIL_STOP_MS);
-    parts.notices
-      .durabilityLost()
-      .then(() => state.leave(reason))
-      .catch(() => state.leave(reason));
+    const recorded = within(FAIL_STOP_MS, parts.notices.durabilityLost()).catch(() => undefined);
+    void Promise.all([parts.guard.explain(reason), recorded]).then(([cause]) => state.leave(cause));
   };
   const onDurabilityError = (error: DurabilityError): void =>
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
@@ -224,6 +224,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });
   const served = { engine, notices, monitoring, mirror };
-  parts = { ...served, volume, redis, peers, placement, keySpace, files, ...serve(served, config, log, state, access) };
+  const serving = serve(served, config, log, state, access);
+  const ends = { disconnect: () => serving.server.disconnect(), leave: (reason: string) => state.leave(reason) };
+  const guard = new StoreGuard({ ...served, ...ends }, config, log);
+  parts = { ...served, volume, redis, peers, placement, keySpace, files, guard, ...serving };
   return parts;
 }

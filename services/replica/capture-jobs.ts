@@ -5,6 +5,7 @@ import { CaptureJobs } from "../capture/capture-jobs.js";
 import { DueCaptures } from "../capture/due-captures.js";
 import { ExcludeCheck } from "../capture/exclude-check.js";
 import { CAPTURES } from "../capture/job.js";
+import { LostSchedules } from "../capture/lost-schedules.js";
 import { RestorePoints } from "../capture/restore-points.js";
 import { ScheduleStore } from "../capture/schedule-store.js";
 import { Status } from "../capture/status.js";
@@ -68,6 +69,7 @@ export function buildCapturing(
     jobs,
     schedules,
     dueCaptures,
+    lostSchedules: new LostSchedules(store, incidents),
     alarms,
     lookout,
     status: new Status(engine),

@@ -19,7 +19,7 @@ export async function handOver(
   await announcer.drained(limit);
   await endUpkeep();
   await peers.setConnected(false).catch(() => undefined);
-  notices.incidents.closeAll();
+  notices.incidents.recordOpen();
   await notices.incidents.written();
   const changes = engine.pipeline.size + engine.large.size;
   if (changes > 0) throw new Error(`${changes} changes have not ended`);

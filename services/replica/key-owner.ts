@@ -7,6 +7,7 @@ import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { JournalReader } from "../storage/journal/reader.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
+import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
@@ -41,13 +42,19 @@ export class KeyOwner {
     const isNew = (id: IncarnationId): boolean => id !== own && !this.cleared.has(id);
     const open = (await membersOf(this.volume)).filter(isNew);
     const known = new Set<string>([...open, ...((await this.volume.list(this.volume.control("closed"))) ?? [])]);
-    const users = [...mounts.keys(), ...watermarks.keys()].filter(isNew);
+    const rebuilt = await new RebuildMark(this.volume).newest();
+    const { users = [], earlier = [] } = Object.groupBy(
+      [...new Set([...mounts.keys(), ...watermarks.keys()])].filter(isNew),
+      (id) => (id < rebuilt ? "earlier" : "users"),
+    );
+    // The volume that was taken for lost may still be served elsewhere.
+    if ((await this.runsHere(index, earlier)) === false) return false;
     const isSuspect = async (): Promise<boolean> =>
       users.some((id) => !known.has(id) || inodeOf(mounts.get(id) ?? this.mount) !== inodeOf(this.mount)) ||
       (await this.lacksRecords(open, watermarks));
     const { near = [], far = [] } = Object.groupBy(open, (id) => (mounts.get(id) === this.mount ? "near" : "far"));
     const isOwn = (await this.runsHere(index, far)) ?? (!(await isSuspect()) || (await this.runsHere(index, near)));
-    if (isOwn) for (const id of users) this.cleared.add(id);
+    if (isOwn) for (const id of [...users, ...earlier]) this.cleared.add(id);
     return isOwn === true;
   }
 

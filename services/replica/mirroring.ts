@@ -20,8 +20,8 @@ export function buildMirror(engine: Engine, config: Config, { report, incidents,
   const mirror = new Mirror(engine, { ...outside, keys: engine.history.packs.keys }, config, {
     ...report,
     fetched: (place) => {
-      const message = `${place} was damaged or missing, and was fetched from the mirror. Check the disk.`;
-      log.warn({ file: place }, "a pack was fetched from the mirror");
+      const message = `${place} was damaged or missing, and was fetched from the mirror. Check the disk, and what else writes to .safefile.`;
+      log.warn({ file: place }, "a file was fetched from the mirror");
       incidents.report({ kind: "CORRUPTION", message }, `verify ${place}`);
     },
     harmed: (what) => {

@@ -4,7 +4,7 @@ import type { Config } from "../config/config.js";
 import { DrainingError, redisServer } from "../errors/index.js";
 import { everyone } from "../locks/client-locks/seen.js";
 import type { DependencyReport } from "../model/dependency-report.js";
-import { within } from "../model/waiting.js";
+import { until, within } from "../model/waiting.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
@@ -27,6 +27,8 @@ import type { ReplicaState } from "./state.js";
 /** Counting the history takes at most a hundredth of the time. */
 const COUNT_PAUSE_FACTOR = 100;
 const PING_MS_MAX = 2_000;
+/** How long a replica whose store is lost tries to reach the webhook. No other one can send that event later. */
+const LAST_SEND = { msMax: 10_000, pauseMs: 100 };
 
 /** The parts of a replica that are monitored. */
 export interface Monitored {
@@ -142,6 +144,12 @@ export class Monitoring {
     if (!hasRecovered || !volumeAnswers) return;
     const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
     await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
+  }
+
+  /** Sends the events that wait in memory, within a bounded time. */
+  async sendPending(): Promise<void> {
+    const sent = until(LAST_SEND, async () => (await this.webhook?.sendPending()) ?? true);
+    await within(LAST_SEND.msMax, sent).catch(() => undefined);
   }
 
   private tick(): Promise<void> {

@@ -7,6 +7,7 @@ import { many, type Progress, RebuildReport, sizeText, timeText } from "../mirro
 import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../mirror/rebuild/request.js";
 import { MirrorFileUnreadableError } from "../mirror/stores/store.js";
 import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
+import { restoreCommand } from "../model/repair-advice.js";
 import { isWhole } from "../model/snapshot.js";
 import { FormatError } from "../storage/protocol/format.js";
 import { giveControlAway } from "../volume/control-owner.js";
@@ -35,7 +36,8 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
   const entries = [many(links, "link"), many(directories, "directory", "directories")];
   const kept = [many(manifest.policies.length, "policy", "policies"), many(manifest.pins.length, "pin")];
   const lines = [
-    `Wrote ${many(files, "file")} (${sizeText(sizeBytes)}), ${entries.join(" and ")} in ${(tookMs / 1000).toFixed(1)} s.`,
+    !rebuilt.keepsFiles &&
+      `Wrote ${many(files, "file")} (${sizeText(sizeBytes)}), ${entries.join(" and ")} in ${(tookMs / 1000).toFixed(1)} s.`,
     `The history has ${many(revisions, "revision")}, ${kept.join(", ")} and ${many(manifest.snapshots?.length ?? 0, "snapshot")}.`,
     unrecorded > 0 &&
       `${many(unrecorded, "directory has", "directories have")} no revision, and got the rights of a new directory.`,
@@ -51,10 +53,23 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
     tree !== "" &&
       rebuilt.schedules > 0 &&
       "The schedules are left out: a capture would record all other files as deleted.",
-    "It is a new volume, which the old mirror refuses. Give its replicas a new mirrorUrl; a directory for that must exist.",
+    ...(rebuilt.inPlace ? inPlaceLines(rebuilt) : []),
+    !rebuilt.inPlace &&
+      "It is a new volume, which the old mirror refuses. Give its replicas a new mirrorUrl; a directory for that must exist.",
     `${root} is rebuilt. It has all that was acknowledged before ${timeText(rebuilt.timeMs)}${losses > 0 ? ', but for the lines "lost" above' : ""}.`,
   ];
   return lines.filter((line) => typeof line === "string");
+}
+
+function inPlaceLines({ timeMs, schedules, keepsFiles }: Rebuilt): string[] {
+  const lines = [
+    `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
+    `The volume has its old id, its mirror and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
+  ];
+  const files =
+    "The directory was not empty, so no live file was written or changed. If files are damaged or missing, start the " +
+    `replicas and run ${restoreCommand(Date.now())}. With --dry-run, that lists all that differs from the history.`;
+  return keepsFiles ? [...lines, files] : lines;
 }
 
 function adviceOf(error: unknown): string {
@@ -68,7 +83,7 @@ function adviceOf(error: unknown): string {
 /** Runs `main.js rebuild`: prints progress and summary, and returns the exit code. */
 export async function runRebuild(config: Config, request: RebuildRequest): Promise<number> {
   const { stdout, stderr } = process;
-  const { volumeRoot: directory, volumeKind } = config;
+  const { volumeRoot: directory, volumeKind, incarnationDeadMs } = config;
   // A pipe that closes must not cut the rebuild short.
   for (const stream of [stdout, stderr]) stream.on("error", () => undefined);
   const clear = (): unknown => stderr.isTTY && stderr.write(CLEAR_LINE);
@@ -86,13 +101,16 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
   const startMs = performance.now();
   try {
     const keys = await readPackKeys(config);
-    const rebuilt = await rebuild({ directory, volumeKind, keys }, request, report).finally(() =>
+    const rebuilt = await rebuild({ directory, volumeKind, keys, incarnationDeadMs }, request, report).finally(() =>
       clearInterval(showing),
     );
     // The volume is whole by now, so a failure here must not advise another rebuild.
     const given = await giveControlAway(directory).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")
-      await print(stdout, `.safefile belongs to user ${given}, as the directory does. Run the replicas as that user.`);
+      await print(
+        stdout,
+        `.safefile belongs to user ${given}${request.inPlace ? "" : ", as the directory does"}. Run the replicas as that user.`,
+      );
     const otherWay = report.losses > 0 && otherWayOf(request).trim();
     if (otherWay) await print(stdout, `${otherWay} That needs another directory.`);
     await print(stdout, summaryOf(rebuilt, directory, report.losses, performance.now() - startMs).join("\n"));

@@ -1,5 +1,6 @@
 import type { Config } from "../config/config.js";
-import { Manifests } from "../history/manifest/manifests.js";
+import { rebuildCommand } from "../config/rebuild-command.js";
+import { Manifests, numberOf } from "../history/manifest/manifests.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { Packs } from "../history/packs/packs.js";
 import { buildHeads } from "../history/writers/build.js";
@@ -11,16 +12,19 @@ import { RepairRefusedError, Report } from "../integrity/repair/report.js";
 import { rebuildAdvice } from "../mirror/lost-volume.js";
 import { MirrorReader } from "../mirror/reader.js";
 import { MirrorRepair } from "../mirror/repair.js";
+import type { State } from "../mirror/state.js";
+import { StoreRemains } from "../mirror/store-remains.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../mirror/stores/store.js";
 import type { OperationId } from "../model/operation.js";
 import { formatAllows } from "../old-formats/capabilities.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
-import { type Format, wasServed } from "../storage/protocol/format.js";
+import { type Format, formatLeft, isUnfinished, wasServed } from "../storage/protocol/format.js";
 import { makeDirectories, missingDirectories } from "../storage/recovery/directories.js";
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
 import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
+import { describeForeign } from "../volume/foreign-names.js";
 import { hasControl } from "../volume/is-volume.js";
 import { PosixVolume } from "../volume/posix.js";
 import { Reserve } from "../volume/reserve.js";
@@ -38,30 +42,33 @@ export interface RepairOptions extends PackOptions {
  * repeated. `print` gets each line of the report at once. Throws RepairRefusedError.
  */
 export async function repairVolume(config: Config, options: RepairOptions, print: (line: string) => void) {
-  const noVolume = async () =>
+  const noVolume = () =>
     new RepairRefusedError(
-      `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${await rebuildAdvice(config)}`,
+      `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${rebuildAdvice(config)}`,
     );
   // To open the directory would turn it into a volume.
-  if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw await noVolume();
+  if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume();
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
   // A failed flush also rejects its call, which ends the repair.
   const real = await PosixVolume.open(config.volumeRoot, config.volumeKind, () => undefined);
   try {
-    if (!(await wasServed(real))) throw await noVolume();
+    if (!(await wasServed(real))) throw noVolume();
     const members = await membersLeft(real);
     const other = await livingReplica(real, config.incarnationDeadMs);
     if (other) throw new RepairRefusedError(`${other} serves it. Stop all replicas first`);
     const report = new Report(options.dryRun, print);
+    const mirrored = store && (await consultMirror(real, config, new MirrorReader(store, keys), report));
+    const foreign = await describeForeign(real);
+    if (foreign) report.note(foreign);
     const { volume } = await Reserve.open(real, config);
     // A full volume that no replica can serve could never be emptied (I20).
     await fromReserve(async () => {
-      const format = await mendFormat(volume, await surveyManifests(volume), report);
+      const format = await mendFormat(volume, await surveyManifests(volume), report, mirrored);
       const missing = await missingDirectories(volume, format);
       if (missing.length > 0)
         await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
-      const work = { volume, config, format, options, report, store, packs: new Packs(volume, { keys }) };
+      const work = { volume, config, format, options, report, store, mirrored, packs: new Packs(volume, { keys }) };
       await (options.dryRun ? mend(work, undefined) : mendAlone(work, members));
     });
     return report;
@@ -79,6 +86,8 @@ interface Work {
   readonly report: Report;
   readonly packs: Packs;
   readonly store: MirrorStore | undefined;
+  /** The newest state in the mirror, which may be that of another volume. */
+  readonly mirrored: State | undefined;
 }
 
 /** `dead` are the members of which the caller knows that they do not run. */
@@ -132,7 +141,7 @@ async function mend(work: Work, visit: Visit | undefined): Promise<void> {
 }
 
 async function fetchFromMirror(
-  { volume, format, options, report, packs, store }: Work,
+  { volume, format, options, report, packs, store, mirrored }: Work,
   nextOperation: () => OperationId,
 ) {
   if (!store || !formatAllows(format, "mirror")) return;
@@ -140,13 +149,45 @@ async function fetchFromMirror(
   const mirror = new MirrorRepair(packs, new MirrorReader(store, packs.keys), steps);
   try {
     const { current } = await surveyManifests(volume);
-    await (current ? mirror.fetchFor(current.manifest) : mirror.fetchNewest(format.volumeId));
+    const own = mirrored?.format.volumeId === format.volumeId ? mirrored : undefined;
+    if (current) await mirror.fetchFor(current.manifest);
+    else if (own) await mirror.fetchNewest(own);
+    if (own) await mirror.fetchSchedules(own);
   } catch (error) {
-    if (!(error instanceof MirrorStoreError || error instanceof PackRefusedError)) throw error;
-    const advice = "Repair again when the mirror can be read, or unset mirrorUrl to do without it";
-    throw new RepairRefusedError(
-      `it has lost files that the mirror may have. ${error.message.replace(/\.$/, "")}. ${advice}`,
-    );
+    throw isMirrorAway(error) ? refusalWithout(error) : error;
   }
   if (report.dryRun && mirror.files > 0) report.note("the lines below do not count on the files from the mirror");
+}
+
+/** Returns the newest state. Throws RepairRefusedError where a repair would give up what the mirror has, or may have. */
+async function consultMirror(volume: Volume, config: Config, reader: MirrorReader, report: Report) {
+  const [format, { current }] = [await unless(["EIO"], formatLeft(volume)), await surveyManifests(volume)];
+  if (format && (isUnfinished(format) || !formatAllows(format, "mirror"))) return undefined;
+  const state = await reader.newest().catch((error: unknown) => {
+    if (!isMirrorAway(error)) throw error;
+    if (!format || !current) throw refusalWithout(error);
+    report.note(`the schedules were not compared with the mirror. ${error.message}`);
+    return undefined;
+  });
+  if (!state) return undefined;
+  const refusal = (what: string) =>
+    new RepairRefusedError(
+      `${what}, and its mirror has a state of ${new Date(state.timeMs).toISOString()}. ` +
+        `Run ${rebuildCommand(config)}, or unset mirrorUrl to repair without the mirror`,
+    );
+  const isSameVolume = (format ?? state.format).volumeId === state.format.volumeId;
+  if (current && isSameVolume && numberOf(current.name) < state.epoch) throw refusal("its store is an older copy");
+  const remains = new StoreRemains(volume);
+  if (format || !(await unless(["EIO"], remains.isWiped()))) return state;
+  // A rebuild would lose these.
+  for await (const _record of remains.recordsSince(state.endMs)) return state;
+  throw refusal("its store is deleted or overwritten");
+}
+
+const isMirrorAway = (error: unknown): error is Error =>
+  error instanceof MirrorStoreError || error instanceof PackRefusedError;
+
+function refusalWithout({ message }: Error): RepairRefusedError {
+  const advice = "Repair again when the mirror can be read, or unset mirrorUrl to do without it";
+  return new RepairRefusedError(`it has lost files that the mirror may have. ${message.replace(/\.$/, "")}. ${advice}`);
 }

@@ -279,7 +279,7 @@ export class Replica implements ReplicaState {
     const { incarnation } = this.components.engine;
     const isAlive = await pulse.probe(() => incarnation.beat());
     if (!isAlive && !this.closing.signal.aborted) {
-      this.leave("this replica was declared dead by another replica");
+      this.leave(await this.components.guard.explain("this replica was declared dead by another replica"));
       return;
     }
     // Without Redis, the heartbeat on the volume is enough.

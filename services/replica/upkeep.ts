@@ -13,6 +13,7 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
+import { LeftIncidents } from "./left-incidents.js";
 
 /** Stands for the owner of the changes that a replay could not bring back. */
 const REPLAY = "replay";
@@ -31,6 +32,7 @@ export class Upkeep {
     const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
     const { history } = engine;
     const deadlocks = new Deadlocks(engine.leases, this.config);
+    const leftIncidents = new LeftIncidents(components, this.config);
     const governor = governorOf(memory, this.config.memoryBytesMax, trim);
     return {
       ...components.monitoring.chores,
@@ -63,6 +65,10 @@ export class Upkeep {
       "the takeover of tree jobs": () => treeJobs.look(),
       "the schedules of captures": () => capturing.dueCaptures.look(),
       "the incidents of alarms": () => capturing.alarms.look(),
+      "the guard of the store": () => components.guard.check(),
+      "the search for foreign names": (signal) => components.guard.searchForeign(signal),
+      "the search for lost schedules": () => capturing.lostSchedules.check(),
+      "the incidents of ended replicas": () => leftIncidents.check(),
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),

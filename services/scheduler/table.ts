@@ -152,6 +152,18 @@ export const PERIODIC = {
   "the takeover of tree jobs": { does: "goes on with those of dead replicas", ...beat },
   "the schedules of captures": { does: "starts those that are due; each number goes to one replica", ...beat },
   "the incidents of alarms": { does: "records those that a kill or a rebuild has left out", ...beat },
+  "the guard of the store": {
+    does: "closes the store to other users again, and ends the replica if the store is wiped or replaced",
+    ...beat,
+    from: "recovered",
+  },
+  "the search for foreign names": {
+    does: "reports what other programs have put into the store; pauses for 30 to 1,800 heartbeats",
+    ...beat,
+    isDuty: true,
+  },
+  "the search for lost schedules": { does: "reports those whose files another program has deleted", ...beat },
+  "the incidents of ended replicas": { does: "resolves those whose cause is gone", ...beat },
   "cleaning of archives": { does: "removes those that no import needs", ...beat },
   "cleaning of uploads": {
     does: "removes those that were not resumed in time",

@@ -3,6 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
+import { rebuildCommand } from "../config/rebuild-command.js";
 import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
@@ -44,15 +45,16 @@ function readSettings(directory: string | undefined, options: Options): Config {
 
 function settings(directory: string | undefined, options: Options): Config {
   const config = readSettings(directory, options);
-  assertExists(config.volumeRoot);
+  assertExists(config.volumeRoot, rebuildCommand(config));
   return config;
 }
 
 /** The directory is not made here: a mistyped name or a missing mount would become an empty volume. */
-function assertExists(directory: string): void {
+function assertExists(directory: string, rebuild?: string): void {
   if (existsSync(directory)) return;
   throw new StartError(
-    `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
+    `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.` +
+      (rebuild ? ` If the volume is lost, run ${rebuild}.` : ""),
   );
 }
 
@@ -148,7 +150,7 @@ program
 program
   .command("rebuild")
   .description("make a volume anew from its mirror; after an interruption, the same command goes on")
-  .argument("<DIR>", "an empty or missing directory", exact)
+  .argument("<DIR>", "an empty or missing directory; with --in-place, the volume's own", exact)
   .requiredOption("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
   .addOption(
     new Option(
@@ -159,6 +161,7 @@ program
   .option("--snapshot <NAME>", "give the files of this snapshot's tree its revisions", exact)
   .option("--path <TREE>", "write only the live files of this tree; the history is whole all the same", exact)
   .option("--key-file <FILE>", "the keys of an encrypted volume (setting: packKeyFile)", exact)
+  .option("--in-place", "bring the lost volume itself back: it keeps its id, its mirror, and files that are there")
   .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
   .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;

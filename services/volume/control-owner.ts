@@ -32,9 +32,13 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
   return words && [setpriv, ...words];
 }
 
-/** Gives a `.safefile` that root has made to the owner of its directory. Returns that user; undefined if it is root. */
+/**
+ * Gives what root has made in `.safefile` to the owner of that, or else to the owner of `directory`. Returns that user;
+ * undefined if it is root.
+ */
 export async function giveControlAway(directory: string): Promise<number | undefined> {
-  const { uid, gid } = await stat(directory);
+  const control = await stat(path.join(directory, CONTROL));
+  const { uid, gid } = control.uid === 0 ? await stat(directory) : control;
   if (process.geteuid?.() !== 0 || uid === 0) return undefined;
   await promisify(execFile)("chown", ["-Rh", `${uid}:${gid}`, path.resolve(directory, CONTROL)]);
   return uid;

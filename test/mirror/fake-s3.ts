@@ -13,6 +13,8 @@ interface FakeObject {
   readonly bytes: Buffer;
   /** A listing shows GLACIER. Only the answer about one object shows the tier ARCHIVE_ACCESS. */
   archive?: "GLACIER" | "ARCHIVE_ACCESS";
+  /** The answer to each read of an object with a foreign key: 400 for SSE-C, 403 for KMS. */
+  readonly refusal?: 400 | 403;
 }
 
 export const errorOf = (code: string): string => `<Error><Code>${code}</Code><Message>${code}</Message></Error>`;
@@ -62,6 +64,7 @@ export class FakeS3 {
     if (method === "PUT") return [200, "", { etag: etagOf({ bytes }) }];
     const object = this.objects.get(key);
     if (!object) return [404, errorOf("NoSuchKey")];
+    if (object.refusal) return [object.refusal, errorOf(object.refusal === 400 ? "InvalidRequest" : "AccessDenied")];
     if (method === "GET" && object.archive) return [403, errorOf("InvalidObjectState")];
     const header = object.archive === "GLACIER" ? "x-amz-storage-class" : "x-amz-archive-status";
     return [200, object.bytes, { etag: etagOf(object), ...(object.archive && { [header]: object.archive }) }];

@@ -55,10 +55,10 @@ test("a lost volume is refused with the way back, which then works", async (t) =
 
   fs.rmSync(`${root}/.safefile`, { recursive: true });
   fs.writeFileSync(`${root}/a`, "newer");
-  await assert.rejects(check(root, url), /rebuild NEW_DIRECTORY .* move the \.safefile from there/);
+  await assert.rejects(check(root, url), /rebuild .* --in-place/);
   assert.deepEqual(fs.readdirSync(root), ["a"]);
-  fs.renameSync(`${(await origin.rebuild()).root}/.safefile`, `${root}/.safefile`);
-  await using second = await origin.serve(root, { mirrorUrl: undefined });
+  await origin.rebuild({ inPlace: true }, { directory: root });
+  await using second = await origin.serve();
   const { client } = second;
   assert.deepEqual(await differing(client), ["a"]);
   await client.rollback("a", 1n);

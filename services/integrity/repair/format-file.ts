@@ -1,5 +1,6 @@
 /** Makes `.safefile/format` again, from what the other files show. */
 import { ulid } from "ulid";
+import type { State } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
 import {
   checkFormat,
@@ -25,7 +26,12 @@ import { RepairRefusedError, type Report } from "./report.js";
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 
 /** Returns the format that the volume has afterwards. Throws RepairRefusedError for a volume of a newer version. */
-export async function mendFormat(volume: Volume, manifests: ManifestSurvey, report: Report): Promise<Format> {
+export async function mendFormat(
+  volume: Volume,
+  manifests: ManifestSurvey,
+  report: Report,
+  mirrored?: State,
+): Promise<Format> {
   const text = (await readAll(volume, "format"))?.toString();
   const known = await formatsKnown(volume);
   const stated = text === undefined ? undefined : parsed(text, known);
@@ -42,7 +48,7 @@ export async function mendFormat(volume: Volume, manifests: ManifestSurvey, repo
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
   // Likewise with the feature, of which only the manifest that counts proves that it has not begun.
   if (isExact || (version >= 3 && !manifests.current)) features.push(EXACT_TREES);
-  const volumeId = VOLUME_ID.exec(text ?? "")?.[1] ?? (await packFiles(volume))[0]?.volumeId ?? ulid();
+  const volumeId = VOLUME_ID.exec(text ?? "")?.[1] ?? (await idLeft(volume, mirrored)) ?? ulid();
   const format = { volumeId, version, features };
   const wrong = stated?.version === version ? `lacks the feature ${EXACT_TREES}` : `says format ${stated?.version}`;
   const why = text === undefined ? "is missing" : stated ? wrong : "is damaged";
@@ -51,6 +57,13 @@ export async function mendFormat(volume: Volume, manifests: ManifestSurvey, repo
     await writeFormat(volume, format);
   });
   return format;
+}
+
+/** Packs keep the id that the volume had when they were written. If the mirror lists the newest, its id counts. */
+async function idLeft(volume: Volume, mirrored: State | undefined): Promise<string | undefined> {
+  const pack = (await packFiles(volume)).find(({ volumeId }) => volumeId);
+  const isMirrored = !pack || mirrored?.manifest.packs.some(({ name }) => name === pack.name);
+  return isMirrored ? mirrored?.format.volumeId : pack.volumeId;
 }
 
 /** Undefined for a damaged text. The file has no checksum, so damage may look like the work of a newer version. */

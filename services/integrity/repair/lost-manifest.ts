@@ -4,6 +4,7 @@ import { keepObjects } from "../../history/compaction/remains.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { fetchedManifestName } from "../../mirror/repair.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
@@ -133,7 +134,7 @@ export class ManifestRepair {
         `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
-    const kept = this.isRebuilt && mayLackPaths(packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
+    const kept = this.isRebuilt && mayLackPaths(manifests, packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
     if (kept.length > 0)
       report.lose(
         `the proof that ${counted(kept.length, "snapshot")} lack no path. They stay, and their trees count as not captured`,
@@ -193,7 +194,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     // Or the next repair would bring them back from `found/`.
     ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
     // A path that is lost or forgotten would count as one that did not exist, and a restore could delete its file.
-    ...(mayLackPaths(packs, isLost) && {
+    ...(mayLackPaths(manifests, packs, isLost) && {
       snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
       captures: undefined,
     }),
@@ -205,8 +206,13 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
   return manifest;
 }
 
-const mayLackPaths = ({ missing, locked, unread }: PackChoice, isLost: boolean): boolean =>
-  isLost || missing.length + locked.length + unread.length > 0;
+function mayLackPaths({ sound: [newest] }: ManifestSurvey, packs: PackChoice, isLost: boolean): boolean {
+  if (packs.missing.length + packs.locked.length + packs.unread.length > 0) return true;
+  const namesOf = (all: Manifest["packs"]): string => `${all.map(({ name }) => name).sort()}`;
+  // With exactly the packs of the mirror's state, its snapshots are as complete as after a rebuild.
+  const isMirrored = newest?.files.includes(fetchedManifestName(newest.name));
+  return isLost && !(newest && isMirrored && namesOf(newest.manifest.packs) === namesOf(packs.survey.listed));
+}
 
 async function incarnationsWithObjects(volume: Volume): Promise<Set<string>> {
   const found = new Set<string>();

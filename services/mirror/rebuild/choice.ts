@@ -1,6 +1,6 @@
 import { allOf } from "../../model/each.js";
 import { MirrorDamagedError } from "../blocks.js";
-import { holds, type Inventory, type MirrorReader } from "../reader.js";
+import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type State, type StateName } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { many, type RebuildReport, timeText } from "./report.js";
@@ -52,7 +52,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
   for await (const { name, state } of opened(reader, early)) {
     progress.done += 1;
     const which = `the state of ${timeText(name.timeMs)}`;
-    if (state instanceof MirrorFileUnreadableError && !wanted.allowIncomplete) throw state;
+    if (state instanceof MirrorFileUnreadableError && !isForeignObject(state) && !wanted.allowIncomplete) throw state;
     if (state instanceof Error) {
       passed ??= `${which} cannot be read (${state.message})`;
       continue;

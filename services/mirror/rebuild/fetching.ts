@@ -8,7 +8,7 @@ import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
-import type { MirrorReader } from "../reader.js";
+import { isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type State } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
@@ -101,7 +101,7 @@ export class Fetching {
     await removeTree(volume, "audit");
     const progress = this.report.begin("audit");
     const onSkipped = (place: string, why: Error): void => {
-      if (why instanceof MirrorFileUnreadableError && !this.allowIncomplete) throw why;
+      if (why instanceof MirrorFileUnreadableError && !isForeignObject(why) && !this.allowIncomplete) throw why;
       this.report.lose(`the end of ${place}: ${why.message}`);
     };
     for await (const { place, bytes } of this.reader.auditSegments(onSkipped)) {

@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
 import { treesFreed, withDue } from "../../history/manifest/due.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
-import { Manifests } from "../../history/manifest/manifests.js";
+import { BATON, HISTORY, Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { type IncarnationId, operationId } from "../../model/operation.js";
 import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
@@ -32,14 +32,18 @@ export function firstManifest(shipped: Manifest, newestFloor: number): Manifest 
   return withDue(first, treesFreed(shipped, first));
 }
 
-/** Makes `manifest` count, also in the place of one that an earlier run has chosen. */
-export async function installManifest(volume: Volume, manifest: Manifest): Promise<void> {
+/** Makes `manifest` count with an epoch after `epoch`, also in the place of one that an earlier run has chosen. */
+export async function installManifest(volume: Volume, manifest: Manifest, epoch = 0): Promise<void> {
   const own = ulid() as IncarnationId;
   await markClosed(volume, [own, ...Object.keys(manifest.journals)]);
   let sequence = 0;
   const manifests = new Manifests(volume, () => operationId(own, ++sequence));
   if ((await manifests.current()).name) await manifests.update(() => manifest);
   else await manifests.create(manifest);
+  if (numberOf((await manifests.current()).name) <= epoch) await manifests.install(epoch, manifest);
+  const { name } = await new Manifests(volume, () => operationId(own, ++sequence)).current();
+  for (const leaf of (await volume.list(volume.control(HISTORY))) ?? [])
+    if (leaf.startsWith(BATON) && leaf !== BATON + name) await volume.unlink(volume.control(`${HISTORY}/${leaf}`));
 }
 
 /** Sweeps, retention and the audit trail wait for an incarnation until it is closed. */

@@ -8,6 +8,7 @@ import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { readVolumeId } from "../../storage/protocol/format.js";
 import { Filler } from "../../volume/fill/filler.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { PastBucket } from "../past-bucket.js";
@@ -17,6 +18,7 @@ import { type MirrorSource, type MirrorStore, VersionsRefusedError } from "../st
 import { type Choice, chooseState } from "./choice.js";
 import { Fetching } from "./fetching.js";
 import { firstManifest, installManifest } from "./first-manifest.js";
+import { assertReplaceable, continueVolume, endOf, lostChangesOf } from "./in-place.js";
 import { LiveTree, type Written } from "./live-tree.js";
 import { hasEntryIn, type Plan, planOf, type Selection } from "./plan.js";
 import { type RebuildReport, timeText } from "./report.js";
@@ -28,14 +30,19 @@ import {
   timeAskedFor,
   treeAskedFor,
 } from "./request.js";
-import { type Note, Workplace } from "./workplace.js";
+import { type Note, type Takeover, Workplace } from "./workplace.js";
 import { WrittenPacks } from "./written-packs.js";
 
 export interface RebuildSettings {
   readonly directory: string;
   readonly volumeKind: "auto" | VolumeKind;
   readonly keys: readonly PackKey[];
+  /** For how long a rebuild in place watches the heartbeats of replicas that may still run. */
+  readonly incarnationDeadMs?: number;
 }
+
+const WATCH_MS = 10_000;
+const NOTHING_WRITTEN: Written = { files: 0, links: 0, directories: 0, sizeBytes: 0, unrecorded: 0, unowned: 0 };
 
 export interface Rebuilt extends Written, Selection, Pick<Plan, "behindHeads"> {
   /** The volume has all that was acknowledged before this time. */
@@ -43,17 +50,22 @@ export interface Rebuilt extends Written, Selection, Pick<Plan, "behindHeads"> {
   readonly manifest: Manifest;
   /** How many schedules of captures the state has. */
   readonly schedules: number;
+  readonly inPlace: boolean;
+  /** The directory had live entries, and they are as they were. */
+  readonly keepsFiles: boolean;
 }
 
 /** It needs no Redis, and only reads the mirror. It may be killed and repeated. Throws RebuildRefusedError. */
 export async function rebuild(settings: RebuildSettings, request: RebuildRequest, report: RebuildReport) {
+  if (request.inPlace && (request.snapshot !== undefined || request.path !== undefined))
+    throw new RebuildRefusedError("--in-place takes neither --snapshot nor --path. Use `safefile restore` afterwards.");
   const store = await openStore(request.from).catch((error: unknown) => {
     throw error instanceof RangeError ? new RebuildRefusedError(`--from ${error.message}.`) : error;
   });
   try {
     const asOfMs = timeAskedFor(request, Date.now());
     const source = asOfMs === undefined ? store : await sourceAt(store, asOfMs, report);
-    return await new Rebuild(settings, request, asOfMs, new MirrorReader(source, settings.keys), report).run();
+    return await new Rebuild(settings, request, asOfMs, new MirrorReader(source, settings.keys), store, report).run();
   } finally {
     store.close();
   }
@@ -85,16 +97,17 @@ class Rebuild {
     private readonly request: RebuildRequest,
     private readonly asOfMs: number | undefined,
     private readonly reader: MirrorReader,
+    /** The mirror as it is now, where `reader` may show an earlier time. */
+    private readonly store: MirrorStore,
     private readonly report: RebuildReport,
   ) {
     this.tree = treeAskedFor(request);
   }
 
   async run(): Promise<Rebuilt> {
-    const { directory, volumeKind } = this.settings;
-    // A wrong URL, key, time or snapshot leaves a new directory as it was.
-    const choice = (await Workplace.hasBegun(directory, volumeKind)) ? undefined : await this.choose();
-    await using workplace = await Workplace.open(directory, volumeKind);
+    const { choice, opened } = await this.claim();
+    await using workplace = opened;
+    await this.tellOfOldStore(workplace);
     const fetching = new Fetching(this.reader, workplace, this.report, this.request.allowIncomplete === true);
     const note = await this.fetch(workplace, fetching, choice);
     const rebuilt = await this.write(workplace, note);
@@ -102,6 +115,31 @@ class Rebuild {
     this.report.begin("flush");
     await workplace.finish(rebuilt.manifest);
     return rebuilt;
+  }
+
+  /** A wrong URL, key, time or snapshot leaves the directory as it was. */
+  private async claim(): Promise<{ choice: Choice | undefined; opened: Workplace }> {
+    const { directory, volumeKind, incarnationDeadMs = WATCH_MS } = this.settings;
+    const { inPlace } = this.request;
+    const hasBegun = inPlace ? Workplace.hasBegunInPlace : Workplace.hasBegun;
+    const choice = (await hasBegun(directory, volumeKind)) ? undefined : await this.choose();
+    if (!inPlace) return { choice, opened: await Workplace.open(directory, volumeKind) };
+    const takeover: Takeover | undefined = choice && {
+      volumeId: choice.state.format.volumeId,
+      inspect: async (volume) => {
+        await assertReplaceable(volume, choice.state, incarnationDeadMs);
+        return await lostChangesOf(volume, choice.state);
+      },
+    };
+    return { choice, opened: await Workplace.openInPlace(directory, volumeKind, takeover) };
+  }
+
+  private async tellOfOldStore(workplace: Workplace): Promise<void> {
+    const { volume } = workplace;
+    const old = await workplace.oldStore();
+    if (old && (await volume.stat(volume.control(old.aside))))
+      this.report.say(`What was left of the old store is in .safefile/${old.aside}. Delete it when all is back.`);
+    for (const loss of old?.losses ?? []) this.report.lose(loss);
   }
 
   private async choose(): Promise<Choice> {
@@ -135,14 +173,29 @@ class Rebuild {
     report.say(`Rebuilding the state of ${timeText(state.timeMs)} from ${this.reader.store.url}.`);
     if (loss) report.lose(loss);
     const { volume } = workplace;
-    await installManifest(volume, firstManifest(state.manifest, newestFloor));
+    const end = this.request.inPlace ? await endOf(new MirrorReader(this.store, this.reader.keys), state) : undefined;
+    if (end && (await readVolumeId(volume)) !== state.format.volumeId)
+      throw new RebuildRefusedError("The rebuild has begun with the mirror of another volume. Repeat that one.");
+    // The mirror's expiry relies on generations that never go back.
+    const { generation, epochFloor = 0 } = (end?.newest ?? state).manifest;
+    const first = firstManifest(state.manifest, Math.max(newestFloor, epochFloor));
+    await installManifest(volume, { ...first, generation: Math.max(generation, first.generation) }, end?.last.epoch);
     const losses = await fetching.state(state);
     // A capture would record all other trees as deleted.
     await fetching.replace("captures", this.tree === "" ? state.schedules : []);
     await fetching.replace("incidents", state.suspects ?? []);
+    if (end) await continueVolume(volume, state, end);
     await volume.syncAll();
+    const keepsFiles = end && (await volume.listLive("")).length > 0;
     const schedules = state.schedules.length;
-    return { options, timeMs: state.timeMs, schedules, losses: loss ? [loss, ...losses] : losses, written: {} };
+    return {
+      options,
+      timeMs: state.timeMs,
+      schedules,
+      losses: loss ? [loss, ...losses] : losses,
+      written: {},
+      keepsFiles,
+    };
   }
 
   /** Live files of one state must not be mixed with those of another. */
@@ -160,8 +213,12 @@ class Rebuild {
     const archive = new Archive(manifests, new Packs(volume, { keys: settings.keys }));
     const { manifest } = await manifests.current();
     await assertKeys(archive.packs, manifest);
-    await using filler = await Filler.open(settings.directory, volume.kind);
     const selection = { tree, snapshot: this.snapshotIn(manifest) };
+    const { timeMs, schedules, keepsFiles = false } = note;
+    const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
+    // Only a person can tell later work from damage.
+    if (keepsFiles) return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0 };
+    await using filler = await Filler.open(settings.directory, volume.kind);
     const plan = await planOf(archive, selection, report);
     if (tree !== "" && !hasEntryIn(plan, tree))
       throw new RebuildRefusedError(
@@ -171,13 +228,6 @@ class Rebuild {
     await using packs = new WrittenPacks(workplace, note);
     const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };
     const written = await new LiveTree(parts, plan).write();
-    return {
-      ...written,
-      ...selection,
-      behindHeads: plan.behindHeads,
-      timeMs: note.timeMs,
-      schedules: note.schedules,
-      manifest,
-    };
+    return { ...written, ...facts, behindHeads: plan.behindHeads };
   }
 }

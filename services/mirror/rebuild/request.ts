@@ -7,6 +7,7 @@ export interface RebuildRequest {
   readonly asOf?: string | undefined;
   readonly snapshot?: string | undefined;
   readonly path?: string | undefined;
+  readonly inPlace?: boolean | undefined;
   readonly allowIncomplete?: boolean | undefined;
 }
 

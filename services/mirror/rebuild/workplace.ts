@@ -1,25 +1,46 @@
+import { ulid } from "ulid";
 import { z } from "zod";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { allows } from "../../old-formats/capabilities.js";
 import {
+  checkFormat,
   createFormat,
   EXACT_TREES,
+  formatLeft,
+  isUnfinished,
   parseFormat,
   REBUILDING,
+  REBUILDING_IN_PLACE,
+  SPREAD_STAGING,
   wasServed,
   writeFormat,
 } from "../../storage/protocol/format.js";
+import { FOUND } from "../../storage/protocol/found.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { makeDirectories, missingDirectories } from "../../storage/recovery/directories.js";
 import { lockFile, makeTarget, namesInTarget } from "../../volume/fill/target.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { PosixVolume } from "../../volume/posix.js";
 import { CONTROL } from "../../volume/root.js";
+import { readWhole } from "../../volume/stale-names.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
 
 const DIRECTORY = "rebuild";
 const NOTE = `${DIRECTORY}/note`;
+/** Has an `OldStore`, and gets the second name once that store is set aside. */
+const [CLEARING, CLEARED] = [`${DIRECTORY}/clearing`, `${DIRECTORY}/cleared`];
+
+/** Where a rebuild in place keeps the old store, and which lost changes that has named. */
+const OldStore = z.object({ aside: z.string(), losses: z.array(z.string()) });
+
+/** What a rebuild in place needs to take a directory. */
+export interface Takeover {
+  readonly volumeId: string;
+  /** Returns the lost changes that the old store names. Throws RebuildRefusedError if that store has to stay. */
+  inspect(volume: Volume): Promise<string[]>;
+}
 
 const Note = z.object({
   /** `optionsOf` the request. */
@@ -31,11 +52,13 @@ const Note = z.object({
   losses: z.array(z.string()),
   /** The packs whose live files are durable, each with how many of them lack their owner. */
   written: z.record(z.string(), z.number()),
+  /** In place: the directory had live entries, so none is written. */
+  keepsFiles: z.boolean().optional(),
 });
 /** How far a rebuild has come. It is first written when a state is fetched, before any live entry is made. */
 export type Note = z.infer<typeof Note>;
 
-const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside.";
+const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside. --in-place brings a lost store back.";
 
 /**
  * The directory of a rebuild, which no replica serves and no other rebuild uses meanwhile.
@@ -45,6 +68,8 @@ const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside.";
  *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` finds it so again
  *       ↓          `finish` syncs the file system, and drops the feature
  *     a volume     with an id of its own, so that it meets neither the index nor the mirror of the old one
+ *
+ * `openInPlace` begins with any directory, keeps the old id, and has the feature `rebuilding-in-place`.
  */
 export class Workplace implements AsyncDisposable {
   private drafts = 0;
@@ -70,24 +95,66 @@ export class Workplace implements AsyncDisposable {
     throw new RebuildRefusedError(`It is not empty: it holds ${JSON.stringify(other)}. ${USE_ANOTHER}`);
   }
 
+  /** Whether a rebuild in place has begun in `directory`. Changes nothing. */
+  static async hasBegunInPlace(directory: string, kind: "auto" | VolumeKind): Promise<boolean> {
+    if (!(await namesInTarget(directory).catch(refuseDirectory))?.includes(CONTROL)) return false;
+    const volume = await PosixVolume.open(directory, kind, () => undefined);
+    return await isInPlace(volume).finally(() => volume.close());
+  }
+
   /** Call `hasBegun` first. */
-  static async open(directory: string, kind: "auto" | VolumeKind): Promise<Workplace> {
+  static open(directory: string, kind: "auto" | VolumeKind): Promise<Workplace> {
+    return Workplace.take(directory, kind, async (volume, lock) => {
+      await createFormat(volume, 3, [REBUILDING]);
+      // A replica may have been first, or another rebuild may have ended.
+      await isRebuilding(volume);
+      await lock();
+      await isRebuilding(volume);
+    });
+  }
+
+  /** Without `takeover`, it goes on with the rebuild that has begun. */
+  static openInPlace(directory: string, kind: "auto" | VolumeKind, takeover?: Takeover): Promise<Workplace> {
+    return Workplace.take(directory, kind, async (volume, lock) => {
+      await lock();
+      if (!(await isInPlace(volume))) {
+        if (!takeover) throw new RebuildRefusedError("Another rebuild has just ended there.");
+        const old = { aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
+        // The reserve holds no data, and its space may be needed.
+        for (const name of [NOTE, CLEARING, CLEARED, "reserve"]) await removeTree(volume, name);
+        await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
+        await volume.syncAll();
+        const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), REBUILDING_IN_PLACE];
+        await writeFormat(volume, { volumeId: takeover.volumeId, version: 3, features });
+      }
+      const old = await readOldStore(volume, CLEARING);
+      if (!old) return;
+      await setAside(volume, old.aside, ["format", DIRECTORY]);
+      await volume.rename(volume.control(CLEARING), volume.control(CLEARED));
+      await volume.syncDirectory(volume.control(DIRECTORY));
+    });
+  }
+
+  /** `claim` calls `lock`, and leaves a `format` that keeps replicas out. */
+  private static async take(
+    directory: string,
+    kind: "auto" | VolumeKind,
+    claim: (volume: Volume, lock: () => Promise<void>) => Promise<void>,
+  ): Promise<Workplace> {
     await makeTarget(directory).catch(refuseDirectory);
     // A failed flush also rejects its call, which ends the rebuild.
     const volume = await PosixVolume.open(directory, kind, () => undefined);
     let lock: AsyncDisposable | undefined;
     try {
-      await createFormat(volume, 3, [REBUILDING]);
-      // A replica may have been first, or another rebuild may have ended.
-      await isRebuilding(volume);
-      await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
-      lock = await lockFile(volume.control(`${DIRECTORY}/lock`));
-      if (!lock) throw new RebuildRefusedError("Another rebuild is at work there. Wait for it, or end it.");
-      await isRebuilding(volume);
+      await claim(volume, async () => {
+        await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
+        lock = await lockFile(volume.control(`${DIRECTORY}/lock`));
+        if (!lock) throw new RebuildRefusedError("Another rebuild is at work there. Wait for it, or end it.");
+      });
       for (const name of (await volume.list(volume.control(DIRECTORY))) ?? [])
         if (name.startsWith("draft.")) await removeTree(volume, `${DIRECTORY}/${name}`);
       await makeDirectories(volume, await missingDirectories(volume, await formatOf(volume)));
-      return new Workplace(volume, lock);
+      return new Workplace(volume, lock!);
     } catch (error) {
       await lock?.[Symbol.asyncDispose]();
       await volume.close();
@@ -98,6 +165,11 @@ export class Workplace implements AsyncDisposable {
   /** A name below `.safefile/` for a file that is not complete yet. */
   draft(): string {
     return `${DIRECTORY}/draft.${++this.drafts}`;
+  }
+
+  /** Undefined unless the rebuild is in place. */
+  oldStore() {
+    return readOldStore(this.volume, CLEARED);
   }
 
   async readNote(): Promise<Note | undefined> {
@@ -120,7 +192,7 @@ export class Workplace implements AsyncDisposable {
     const { volume } = this;
     await volume.syncAll();
     const format = await formatOf(volume);
-    const features = format.features.filter((each) => each !== REBUILDING);
+    const features = format.features.filter((each) => each !== REBUILDING && each !== REBUILDING_IN_PLACE);
     if (allows(manifest, "exactTrees")) features.push(EXACT_TREES);
     await writeFormat(volume, { ...format, features });
   }
@@ -131,17 +203,35 @@ export class Workplace implements AsyncDisposable {
     // First, because NFS keeps an open file under a hidden name.
     await this.lock[Symbol.asyncDispose]();
     const format = await formatOf(volume).catch(() => undefined);
-    if (format?.features.includes(REBUILDING) === false) await removeTree(volume, DIRECTORY).catch(() => undefined);
+    if (format && !isUnfinished(format)) await removeTree(volume, DIRECTORY).catch(() => undefined);
     await volume.close();
   }
 }
 
 const formatOf = async (volume: Volume) => parseFormat((await volume.readSmall(volume.control("format"))) ?? "");
 
+async function readOldStore(volume: Volume, name: string) {
+  const bytes = await readWhole(volume, volume.control(name));
+  return bytes && OldStore.parse(JSON.parse(bytes.toString()));
+}
+
+/** Throws RebuildRefusedError for an unfinished rebuild that is not in place, and FormatError for a newer version. */
+async function isInPlace(volume: Volume): Promise<boolean> {
+  const format = await formatLeft(volume);
+  if (format?.features.includes(REBUILDING_IN_PLACE)) return true;
+  if (format?.features.includes(REBUILDING))
+    throw new RebuildRefusedError("A rebuild without --in-place has begun there. Repeat that one.");
+  if (format) checkFormat(JSON.stringify(format));
+  return false;
+}
+
 /** False for a `.safefile` that was never used. Throws RebuildRefusedError for a volume. */
 async function isRebuilding(volume: Volume): Promise<boolean> {
   if (!(await wasServed(volume))) return false;
-  if ((await formatOf(volume).catch(() => undefined))?.features.includes(REBUILDING)) return true;
+  const format = await formatOf(volume).catch(() => undefined);
+  if (format?.features.includes(REBUILDING)) return true;
+  if (format?.features.includes(REBUILDING_IN_PLACE))
+    throw new RebuildRefusedError("A rebuild with --in-place has begun there. Repeat that one.");
   throw new RebuildRefusedError(
     `It holds a volume, which replicas may be serving. If only files are gone, \`safefile restore\` brings them back from its own history. ${USE_ANOTHER}`,
   );

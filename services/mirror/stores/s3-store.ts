@@ -20,6 +20,7 @@ import {
 import type { S3Location } from "../../config/mirror-url.js";
 import { causeOf, S3Connection, statusOf } from "./s3-connection.js";
 import {
+  MirrorFileDeniedError,
   MirrorFileMissingError,
   MirrorFileUnreadableError,
   type MirrorStore,
@@ -43,6 +44,8 @@ const ABORT_MS_MAX = 5_000;
 const ARCHIVES = ["GLACIER", "DEEP_ARCHIVE"];
 /** How servers refuse a listing of versions that they do not know, or do not allow. */
 const NO_VERSIONS = [400, 403, 405, 501];
+/** How S3 refuses an object with a key of its writer (SSE-C), and one with a foreign KMS key or owner. */
+const DENIED = [400, 403];
 /** An error within a 200, or the page of a proxy, must not pass for a success, a damaged file or an empty mirror. */
 const NOT_S3 = "the server's answer is no result of S3; check the endpoint and the proxy";
 
@@ -116,7 +119,7 @@ export class S3Store implements MirrorStore {
         ...{ ...this.objectOf(key), VersionId },
         ...(position > 0 && { Range: `bytes=${position}-`, IfMatch }),
       });
-      const answer = await call((s3, on) => s3.send(command, on).catch(refused));
+      const answer = await call((s3, on) => s3.send(command, on).catch(refused)).catch(this.ofObject(key, signal));
       if (!answer) throw new MirrorFileMissingError(key);
       const body = answer.Body as Readable;
       if (!answer.ETag && !answer.$metadata.requestId) {
@@ -149,7 +152,8 @@ export class S3Store implements MirrorStore {
   async stat(key: string, signal?: AbortSignal): Promise<StoredFile | undefined> {
     const call = this.connection.calls("read", signal);
     const command = new HeadObjectCommand(this.objectOf(key));
-    const found = await call((s3, on) => s3.send(command, on).catch(unlessNamed("NotFound", "NoSuchKey")));
+    const asked = call((s3, on) => s3.send(command, on).catch(unlessNamed("NotFound", "NoSuchKey")));
+    const found = await asked.catch(this.ofObject(key, signal));
     return found && fileOf(key, { ...found, Size: found.ContentLength });
   }
 
@@ -217,6 +221,17 @@ export class S3Store implements MirrorStore {
 
   close(): void {
     this.connection.close();
+  }
+
+  /** Bad credentials get the same statuses as an object with a foreign key. A listing tells the two apart. */
+  private ofObject(key: string, signal: AbortSignal | undefined) {
+    return async (error: unknown): Promise<never> => {
+      if (!(error instanceof MirrorStoreError) || !DENIED.includes(statusOf(error.cause))) throw error;
+      const { Bucket, Key: Prefix } = this.objectOf(key);
+      const command = new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 });
+      const listing = this.connection.calls("listed", signal)((s3, on) => s3.send(command, on));
+      throw (await listing.catch(() => undefined)) ? new MirrorFileDeniedError(this.url, key, error.why) : error;
+    };
   }
 
   private objectOf(key: string) {

@@ -33,7 +33,7 @@ export interface MirrorSource {
 export interface MirrorStore extends MirrorSource {
   /** The file appears whole and durable, or not at all. An error of `chunks` is thrown as it is, and nothing appears. */
   put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void>;
-  /** Undefined for a file that is missing. */
+  /** Undefined for a file that is missing. Throws MirrorFileDeniedError. */
   stat(key: string, signal?: AbortSignal): Promise<StoredFile | undefined>;
   /** All versions below `directory`, those of one key newest first. Throws VersionsRefusedError. */
   versions?(directory: string, signal?: AbortSignal): AsyncIterable<StoredVersion>;
@@ -69,8 +69,16 @@ export class MirrorFileUnreadableError extends MirrorStoreError {
     url: string,
     key: string,
     readonly isArchived: boolean,
+    what = isArchived ? "is archived" : "gives an I/O error",
   ) {
-    super(url, "read", `${key} ${isArchived ? "is archived" : "gives an I/O error"}`);
+    super(url, "read", `${key} ${what}`);
+  }
+}
+
+/** The bucket answers, and refuses this object: somebody has put it with another encryption key, or as another owner. */
+export class MirrorFileDeniedError extends MirrorFileUnreadableError {
+  constructor(url: string, key: string, why: string) {
+    super(url, key, false, `is refused (${why.replace(/\.$/, "")})`);
   }
 }
 

@@ -39,6 +39,8 @@ export const Incident = z.object({
   revision: z.number().default(0),
   message: z.string(),
   traceId: z.string().default(""),
+  /** The key of `Incidents.open`, by which another replica can resolve it. Missing up to version 0.4.0. */
+  condition: z.string().optional(),
   /** For the kind ALARM, which belongs to no replica and lasts until a person closes it. */
   alarm: z
     .object({

@@ -29,6 +29,9 @@ interface Condition {
   recorded: boolean;
 }
 
+const outlastsReplica = ({ alarm, condition, kind }: Incident): boolean =>
+  alarm !== undefined || condition !== undefined || kind === "CORRUPTION";
+
 /**
  * Records incidents on the volume. No operation waits for a record, and none fails because of one. What cannot be
  * recorded, because the volume is full, read-only or silent, is only logged.
@@ -44,6 +47,8 @@ export class Incidents {
   private working: Promise<void> | undefined;
   /** A condition has begun, or has ended. */
   readonly conditionChanged = new Emitter<[incident: Incident]>();
+  /** The condition of this key does not hold, whether or not it was open in this replica. */
+  readonly closed = new Emitter<[key: string]>();
 
   constructor(
     readonly ledger: Ledger,
@@ -93,7 +98,7 @@ export class Incidents {
   /** Records a condition that begins now and lasts until `close` is called with the same key. */
   open(key: string, noticed: Noticed, isRecordable = true): void {
     if (this.conditions.has(key)) return;
-    const condition = { incident: this.complete(noticed), recorded: false };
+    const condition = { incident: this.complete({ ...noticed, condition: key }), recorded: false };
     this.conditions.set(key, condition);
     this.conditionChanged.emit(condition.incident);
     if (!isRecordable) return;
@@ -105,6 +110,7 @@ export class Incidents {
 
   /** Records that the condition of `open` is over. */
   close(key: string): void {
+    this.closed.emit(key);
     const condition = this.conditions.get(key);
     if (!condition) return;
     this.conditions.delete(key);
@@ -116,14 +122,19 @@ export class Incidents {
     );
   }
 
-  /** Closes all conditions when the replica leaves, since it will not see their end. */
-  closeAll(): void {
-    for (const key of this.conditions.keys()) this.close(key);
+  isOpen(key: string): boolean {
+    return this.conditions.has(key);
+  }
+
+  /** For a replica that stops: tries again to record its open conditions, so that another one can resolve them. */
+  recordOpen(): void {
+    for (const { incident, recorded } of this.conditions.values()) if (!recorded) this.enqueue(incident);
   }
 
   /**
-   * Records that an incarnation died, and closes its open incidents. Survivors call this before they close the
-   * incarnation: if they die as well, the next one records it again, under the same id. Never throws.
+   * Records that an incarnation died, and closes those of its incidents that no other replica can judge. Survivors call
+   * this before they close the incarnation: if they die as well, the next one records it again, under the same id.
+   * Never throws.
    */
   async died(subject: string): Promise<void> {
     const message = `Replica ${subject} died. Each of its unfinished changes was stopped or completed. Look in its log for the reason.`;
@@ -131,7 +142,7 @@ export class Incidents {
     await this.attempt(message, async () => {
       await this.ledger.add({ ...this.complete(noticed), id: subject });
       for (const { incident } of await this.ledger.all())
-        if (incident.incarnation === subject && incident.resolveTimeMs === undefined && !incident.alarm)
+        if (incident.incarnation === subject && incident.resolveTimeMs === undefined && !outlastsReplica(incident))
           await this.ledger.resolve(incident.id, Date.now());
     });
   }

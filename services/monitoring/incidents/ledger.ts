@@ -83,7 +83,8 @@ export class Ledger {
   }
 
   private async create(leaf: string, text: string): Promise<boolean> {
-    if (!this.made) {
+    // Another program may have removed the directory.
+    if (!this.made || !(await this.volume.stat(this.volume.control(DIRECTORY)))) {
       await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
       await this.volume.syncDirectory(this.volume.control("."));
       this.made = true;

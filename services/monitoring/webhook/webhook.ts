@@ -68,6 +68,12 @@ export class Webhook {
     await this.note();
   }
 
+  /** Sends what waits in memory, without a call to the volume. True once nothing waits. */
+  async sendPending(): Promise<boolean> {
+    await this.sending.run(() => this.send());
+    return this.pending.size === 0;
+  }
+
   private add(event: WebhookEvent): void {
     if (event.incident.message.startsWith(OWN_INCIDENT)) return;
     if (this.pending.has(event.id) || this.taken.has(event.id) || this.pending.size >= PENDING_MAX) return;

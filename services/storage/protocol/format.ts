@@ -23,6 +23,11 @@ export const EXACT_TREES = "exact-trees";
 export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES];
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
 export const REBUILDING = "rebuilding";
+/** Likewise for a rebuild in place. Any other rebuild, also of an older version, would overwrite the live files. */
+export const REBUILDING_IN_PLACE = "rebuilding-in-place";
+
+export const isUnfinished = ({ features }: Format): boolean =>
+  features.includes(REBUILDING) || features.includes(REBUILDING_IN_PLACE);
 
 export class FormatError extends Error {}
 
@@ -84,7 +89,7 @@ export async function readVolumeId(volume: Volume): Promise<string> {
   const text = await volume.readSmall(volume.control("format"));
   if (text === undefined) return (await openFormat(volume)).volumeId;
   const format = parseFormat(text);
-  return (format.features.includes(REBUILDING) ? format : checkFormat(text)).volumeId;
+  return (isUnfinished(format) ? format : checkFormat(text)).volumeId;
 }
 
 /** Gives the volume a format with a new id, durably, unless it has one. */
@@ -143,10 +148,20 @@ export function parseFormat(text: string): Format {
   }
 }
 
+/** Undefined if the file is missing or damaged. */
+export async function formatLeft(volume: Volume): Promise<Format | undefined> {
+  const text = await volume.readSmall(volume.control("format"));
+  try {
+    return parseFormat(text ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
 /** Throws FormatError. */
 export function checkFormat(text: string): Format {
   const format = parseFormat(text);
-  if (format.features.includes(REBUILDING)) throw new UnfinishedRebuildError();
+  if (isUnfinished(format)) throw new UnfinishedRebuildError();
   if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
       `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,

@@ -1,0 +1,80 @@
+import type { Config } from "../config/config.js";
+import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
+import type { Incident } from "../monitoring/incidents/incident.js";
+import { membersOf } from "../storage/journal/members.js";
+import type { Components } from "./assembly.js";
+
+/** Conditions that no replica finds again soon by itself. They last until one has seen their end. */
+const UNTIL_CLOSED = ["VOLUME_FULL", "barrier", "foreign"];
+/** Any other one shows again within so many rounds of the check that finds it. */
+const ROUNDS = 3;
+
+/** Resolves the open incidents of replicas that have stopped or died, once their conditions are over. */
+export class LeftIncidents {
+  /** By condition: when this replica has last seen that it does not hold. */
+  private readonly closedMs = new Map<string, number>();
+  /** By the monotonic clock. */
+  private firstCheckMs: number | undefined;
+  /** The members at a check that has left nothing open. Until they change, the ledger needs no listing. */
+  private settledWith: string | undefined;
+
+  constructor(
+    private readonly components: Components,
+    private readonly config: Config,
+  ) {
+    components.notices.incidents.closed.subscribe((key) => {
+      if (UNTIL_CLOSED.includes(key)) this.closedMs.set(key, Date.now());
+    });
+  }
+
+  async check(): Promise<void> {
+    const { engine, notices } = this.components;
+    const { volume } = engine;
+    const { incidents } = notices;
+    this.firstCheckMs ??= performance.now();
+    // A replica may have come and gone between two checks.
+    const closedNs = (await volume.stat(volume.control("closed")))?.ctimeNs;
+    const seen = `${closedNs} ${await membersOf(volume)}`;
+    if (seen === this.settledWith) return;
+    const all = (await incidents.ledger.all()).map(({ incident }) => incident);
+    const members: string[] = [incidents.incarnation, ...(await membersOf(volume))];
+    const { left = [], watched = [] } = Object.groupBy(
+      all.filter(({ condition, resolveTimeMs }) => condition && resolveTimeMs === undefined),
+      ({ incarnation }) => (members.includes(incarnation) ? "watched" : "left"),
+    );
+    this.settledWith = left.length === 0 ? seen : undefined;
+    for (const incident of left) {
+      const { id, condition = "" } = incident;
+      const persists = incidents.isOpen(condition) || watched.some((each) => each.condition === condition);
+      if (!persists && (await this.isOver(incident))) await incidents.end(id);
+    }
+  }
+
+  private async isOver({ condition = "", kind, createTimeMs }: Incident): Promise<boolean> {
+    const { engine, mirror, placement } = this.components;
+    const { heartbeatMs, reportMs, mirrorMs } = this.config;
+    const [topic, name = ""] = condition.split(" ");
+    if (UNTIL_CLOSED.includes(condition)) return (this.closedMs.get(condition) ?? 0) > createTimeMs;
+    if (topic === "lock") return placement.isConnected;
+    if (topic === "capture") return await this.hasCaptured(name, createTimeMs);
+    if (topic === "schedule")
+      return !(await new ScheduleFiles(engine.volume).isLost(`${SCHEDULES}/${name}`, createTimeMs));
+    if (topic === "mirror" && mirror) {
+      const { problem, wholeMs = 0, lagMs } = await mirror.status();
+      return !problem && wholeMs > createTimeMs && lagMs <= mirrorMs;
+    }
+    return performance.now() - (this.firstCheckMs ?? 0) > ROUNDS * (kind === "ACCESS" ? reportMs : heartbeatMs);
+  }
+
+  /** Whether a capture of that schedule has succeeded since, or the schedule is gone. */
+  private async hasCaptured(name: string, sinceMs: number): Promise<boolean> {
+    const { schedules } = this.components.capturing;
+    const stored = (await schedules.all()).find((each) => each.name === name);
+    // The newest one may still run.
+    for (const run of stored?.runs.slice(-2) ?? []) {
+      const { status } = (await schedules.capture(name, run)) ?? {};
+      if (status?.progress.state === "SUCCEEDED" && (status.endTimeMs ?? 0) > sinceMs) return true;
+    }
+    return stored === undefined;
+  }
+}

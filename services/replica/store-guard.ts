@@ -1,0 +1,129 @@
+import type { Logger } from "pino";
+import type { Config } from "../config/config.js";
+import { rebuildCommand } from "../config/rebuild-command.js";
+import { markOutdated } from "../mirror/lost-volume.js";
+import { repairAdvice, restoreCommand } from "../model/repair-advice.js";
+import { pause, within } from "../model/waiting.js";
+import { isOnDuty } from "../scheduler/duty.js";
+import { formatLeft } from "../storage/protocol/format.js";
+import { describeForeign } from "../volume/foreign-names.js";
+import { closeMode } from "../volume/store-mode.js";
+import type { Served } from "./serving.js";
+import { isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
+
+/** The directories whose mode keeps other users out of the store. */
+const TOPS = ["."];
+/** A volume that hangs must not keep a replica from ending. */
+const DIAGNOSIS_MS_MAX = 500;
+/** The other program may still be at work, and only its result tells a deletion from a replacement. */
+const SETTLE_MS = 1_000;
+/** The pause between two searches for foreign names, in heartbeats. It grows with the time that a search takes. */
+const SEARCH_BEATS = { min: 30, perMs: 0.1, max: 1_800 };
+
+interface Guarded extends Pick<Served, "engine" | "notices" | "monitoring"> {
+  /** Ends all calls, so that nothing more is acknowledged. */
+  disconnect(): void;
+  leave(reason: string): void;
+}
+
+/** Notices what other programs do to the store under a running replica, and reports it. */
+export class StoreGuard {
+  /** When the store was last seen closed to other users. */
+  private closedMs: number | undefined;
+  private beatsToSearch = 0;
+  private reported: Promise<string> | undefined;
+
+  constructor(
+    private readonly parts: Guarded,
+    private readonly config: Config,
+    private readonly log: Logger,
+  ) {}
+
+  /** Ends the replica if its store is lost. The heartbeat finds the other losses. */
+  async check(): Promise<void> {
+    const { engine, notices, leave } = this.parts;
+    await this.closeModes();
+    const hasFormat = (await formatLeft(engine.volume)) !== undefined;
+    if (hasFormat) notices.incidents.close("format");
+    if (hasFormat && !(await isOutdated(engine))) return;
+    const loss = await lossOf(engine);
+    if (loss) return leave(await this.report(loss));
+    if (hasFormat) return;
+    const what = ".safefile/format is damaged or missing, so no replica can start.";
+    notices.incidents.open("format", {
+      kind: "CORRUPTION",
+      message: `${what} ${repairAdvice(this.config.volumeRoot)}`,
+    });
+  }
+
+  /** For a replica that has to end for `reason`. If a loss of the store is the cause, reports and returns that. */
+  async explain(reason: string): Promise<string> {
+    const loss = await this.diagnose();
+    return await (loss ? this.report(loss) : (this.reported ?? reason));
+  }
+
+  async searchForeign(signal: AbortSignal): Promise<void> {
+    const { engine, notices } = this.parts;
+    const { incidents } = notices;
+    const startMs = performance.now();
+    if (--this.beatsToSearch > 0) return;
+    const { min, perMs, max } = SEARCH_BEATS;
+    this.beatsToSearch = min;
+    if (!incidents.isOpen("foreign") && !(await isOnDuty({ ...engine, limits: this.config }))) return;
+    const message = await describeForeign(engine.volume, signal);
+    this.beatsToSearch = Math.min(max, min + perMs * (performance.now() - startMs));
+    if (!message) return incidents.close("foreign");
+    if (!incidents.isOpen("foreign")) this.log.warn(message);
+    incidents.open("foreign", { kind: "VOLUME", message });
+  }
+
+  private async closeModes(): Promise<void> {
+    const { engine, notices } = this.parts;
+    const { incidents } = notices;
+    const nowMs = Date.now();
+    for (const place of TOPS) {
+      const key = `mode ${place}`;
+      const opened = await closeMode(engine.volume, place);
+      if (opened?.isClosed !== false) incidents.close(key);
+      if (!opened || incidents.isOpen(key)) continue;
+      const what = `.safefile has got mode ${opened.mode.toString(8)}, which lets other users into the history.`;
+      const undo = this.closedMs
+        ? ` If the modes of your files were changed, too, ${restoreCommand(this.closedMs)} takes all files back to ` +
+          "the last state that is recorded before; try it with --dry-run."
+        : "";
+      const message = opened.isClosed
+        ? `${what} The replica has set mode 700 again. Keep \`chmod -R\` out of .safefile.${undo}`
+        : `${what} The replica cannot change that: give .safefile mode 700, and the replicas' user as its owner.`;
+      this.log.warn(message);
+      if (opened.isClosed) incidents.report({ kind: "ACCESS", message }, key);
+      else incidents.open(key, { kind: "ACCESS", message });
+    }
+    this.closedMs = nowMs;
+  }
+
+  private diagnose(): Promise<StoreLoss | undefined> {
+    return within(DIAGNOSIS_MS_MAX, lossOf(this.parts.engine)).catch(() => undefined);
+  }
+
+  private report(loss: StoreLoss): Promise<string> {
+    this.reported ??= this.reportOnce(loss);
+    return this.reported;
+  }
+
+  /** The incident goes to the webhook alone, since the store cannot keep it. Returns its message. */
+  private async reportOnce(first: StoreLoss): Promise<string> {
+    const { engine, notices, monitoring, disconnect } = this.parts;
+    disconnect();
+    await pause(SETTLE_MS);
+    const loss = (await this.diagnose()) ?? first;
+    const command = rebuildCommand(this.config);
+    if (loss === "outdated" && command)
+      await within(DIAGNOSIS_MS_MAX, markOutdated(engine.volume)).catch(() => undefined);
+    const way = command ? ` and all replicas, and run ${command}.` : ". No mirror is set, so restore a backup.";
+    const advice = loss === "partial" ? ", and start the replica: it says whether more has to be done." : way;
+    const message = `Another program has ${LOSSES[loss]}, so the replica ends. Stop that program${advice}`;
+    notices.incidents.open("store", { kind: "CORRUPTION", message }, false);
+    await monitoring.sendPending();
+    return message;
+  }
+}
