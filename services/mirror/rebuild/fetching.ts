@@ -8,7 +8,7 @@ import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
-import type { MirrorReader } from "../reader.js";
+import { isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type State } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
@@ -84,11 +84,11 @@ export class Fetching {
     return [...losses, ...tables.map(({ what }) => `the list of some live files: ${what}. ${unnamed}`)];
   }
 
-  /** Replaces the schedules of captures. */
-  async schedules(schedules: State["schedules"]): Promise<void> {
+  /** Replaces a directory of the store by the small files that a state has for it. */
+  async replace(directory: "captures" | "incidents", files: State["schedules"]): Promise<void> {
     const { volume } = this.workplace;
-    await removeTree(volume, "captures");
-    for (const { place, text } of schedules) {
+    await removeTree(volume, directory);
+    for (const { place, text } of files) {
       await this.makeParents(place);
       await volume.createWith(volume.control(place), text, false);
     }
@@ -101,7 +101,7 @@ export class Fetching {
     await removeTree(volume, "audit");
     const progress = this.report.begin("audit");
     const onSkipped = (place: string, why: Error): void => {
-      if (why instanceof MirrorFileUnreadableError && !this.allowIncomplete) throw why;
+      if (why instanceof MirrorFileUnreadableError && !isForeignObject(why) && !this.allowIncomplete) throw why;
       this.report.lose(`the end of ${place}: ${why.message}`);
     };
     for await (const { place, bytes } of this.reader.auditSegments(onSkipped)) {
