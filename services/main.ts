@@ -65,11 +65,11 @@ async function serve(config: Config): Promise<void> {
 
   /** Ends the process when the operator has to change something before the replica can start. */
   const refuse = async (error: unknown, started?: Replica): Promise<never> => {
-    const refusal = refusalOf(error, config.volumeRoot);
+    const refusal = refusalOf(error, config.volumeRoot, config.historyRoot);
     if (!refusal && volumeError(error) instanceof VolumeUnavailableError)
       leave(`the volume was lost during the start: ${String(error)}`);
     const { what, code, ...facts } = {
-      ...(refusal ?? failureOf(error, config.volumeRoot)),
+      ...(refusal ?? failureOf(error, config.volumeRoot, config.historyRoot)),
       ...(await foreignFileOf(error, config.volumeRoot)),
     };
     log.debug({ err: error }, "where the start has failed");

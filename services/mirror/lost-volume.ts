@@ -7,7 +7,6 @@ import { rebuildCommand } from "../config/rebuild-command.js";
 import { shellWord } from "../model/shell-word.js";
 import { wasServed } from "../storage/protocol/format.js";
 import { hasControl } from "../volume/is-volume.js";
-import { PosixVolume } from "../volume/posix.js";
 import { CONTROL } from "../volume/root.js";
 import { unless, type Volume } from "../volume/volume.js";
 import { lastArrivalIn } from "./past-bucket.js";
@@ -15,6 +14,8 @@ import { MirrorReader } from "./reader.js";
 import { StoreRemains } from "./store-remains.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
+import { openRoots } from "../volume/history-directory.js";
+import { assertNewTreeMayBegin } from "../history/pairing.js";
 
 /** `openRoot` refuses such a directory, and says why. */
 const UNUSABLE = ["ENOENT", "ENOTDIR", "EACCES"];
@@ -31,6 +32,7 @@ export class NewVolumeRefusedError extends Error {}
  * and the mirror has a state. Changes nothing. Throws NewVolumeRefusedError, or NamedFileError.
  */
 export async function assertNotLost(config: Config): Promise<void> {
+  await assertNewTreeMayBegin(config);
   const found = config.mirrorUrl === undefined ? undefined : await lossIn(config);
   if (!found) return;
   const store = (await openMirrorStore(config))!;
@@ -48,10 +50,10 @@ export async function markOutdated(volume: Volume): Promise<void> {
   );
 }
 
-async function lossIn({ volumeRoot, volumeKind }: Config): Promise<Loss | undefined> {
-  const has = await unless(UNUSABLE, hasControl(volumeRoot));
+async function lossIn(config: Config): Promise<Loss | undefined> {
+  const has = await unless(UNUSABLE, hasControl(config.volumeRoot));
   if (!has) return has === false ? "absent" : undefined;
-  const volume = await PosixVolume.open(volumeRoot, volumeKind, () => undefined);
+  const volume = await openRoots(config);
   try {
     if (!(await volume.isThere(volume.control("format"))) && !(await wasServed(volume))) return "absent";
     if (await volume.isThere(volume.control(OUTDATED))) return "outdated";

@@ -14,6 +14,7 @@ import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { fileOfPack, type MirrorFile, type State } from "./state.js";
+import { inHistory } from "../volume/history-root.js";
 
 export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 
@@ -70,12 +71,12 @@ export class MirrorRepair {
   private async keep(state: State): Promise<void> {
     const { manifestName, manifest } = state;
     const { volume } = this.packs;
-    const name = fetchedManifestName(manifestName);
+    const name = inHistory(volume, fetchedManifestName(manifestName));
     if (await volume.stat(volume.control(name))) return;
     await this.steps.step(`fetch the manifest ${manifestName} from the mirror to ${FOUND}/`, async () => {
       await continueMirror(volume, this.reader.store.url, state);
-      await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]);
-      const draft = volume.control(`fenced/${this.steps.nextOperation()}.fetched`);
+      await succeeded(volume.makeDirectory(volume.control(inHistory(volume, FOUND))), ["EEXIST"]);
+      const draft = volume.control(inHistory(volume, `fenced/${this.steps.nextOperation()}.fetched`));
       await volume.createWith(draft, encodeManifest(manifestName, manifest).toString(), true);
       await volume.rename(draft, volume.control(name));
     });

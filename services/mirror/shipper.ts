@@ -5,7 +5,7 @@ import { PackDamagedError } from "../history/packs/pack.js";
 import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
-import { openFormat } from "../storage/protocol/format.js";
+import { HISTORY_ROOT, openFormat } from "../storage/protocol/format.js";
 import { orFromReserve } from "../volume/spending.js";
 import { AuditShipper } from "./audit-shipper.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
@@ -215,7 +215,10 @@ export class Shipper {
       this.newest?.name.manifestName === shipment.manifestName ? this.newest.name.timeMs + 1 : 0,
     );
     const name = nameState({ ...shipment, timeMs, isPartial: lost.length > 0 });
-    const state: State = { ...shipment, ...name, format: await openFormat(volume), objects, lost };
+    const format = await openFormat(volume);
+    // A rebuild chooses for itself where the history lies.
+    format.features = format.features.filter((each) => each !== HISTORY_ROOT);
+    const state: State = { ...shipment, ...name, format, objects, lost };
     await this.lineage.offer(name.manifestName);
     if (await this.lineage.isOvertaken(name)) return false;
     const bytes = encodeState(state);

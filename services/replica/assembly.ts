@@ -45,6 +45,7 @@ import { type Served, serve } from "./serving.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
 import { StoreGuard } from "./store-guard.js";
+import { openPaired } from "../history/pairing.js";
 
 /** How much the times of files lag behind the clock of the same host. */
 const CLOCK_MS = 50;
@@ -70,7 +71,7 @@ async function openVolume(config: Config, log: Logger, onDurabilityError: OnDura
   for (let isFirst = true; ; isFirst = false) {
     try {
       await assertNotLost(config);
-      return await PosixVolume.open(config.volumeRoot, config.volumeKind, onDurabilityError);
+      return await openPaired(config, onDurabilityError);
     } catch (error) {
       if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
       if (isFirst) log.warn({ error: String(error) }, "the file server of the volume does not answer; waiting for it");

@@ -61,10 +61,10 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
   return lines.filter((line) => typeof line === "string");
 }
 
-function inPlaceLines({ timeMs, schedules, keepsFiles }: Rebuilt): string[] {
+function inPlaceLines({ timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt): string[] {
   const lines = [
-    `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
-    `The volume has its old id, its mirror and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
+    keepsHistory ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.` : `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
+    `The volume has its old id${keepsHistory ? "" : ", its mirror"} and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
   ];
   const files =
     "The directory was not empty, so no live file was written or changed. If files are damaged or missing, start the " +
@@ -83,7 +83,7 @@ function adviceOf(error: unknown): string {
 /** Runs `main.js rebuild`: prints progress and summary, and returns the exit code. */
 export async function runRebuild(config: Config, request: RebuildRequest): Promise<number> {
   const { stdout, stderr } = process;
-  const { volumeRoot: directory, volumeKind, incarnationDeadMs } = config;
+  const { volumeRoot: directory, volumeKind, historyRoot, incarnationDeadMs } = config;
   // A pipe that closes must not cut the rebuild short.
   for (const stream of [stdout, stderr]) stream.on("error", () => undefined);
   const clear = (): unknown => stderr.isTTY && stderr.write(CLEAR_LINE);
@@ -101,11 +101,11 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
   const startMs = performance.now();
   try {
     const keys = await readPackKeys(config);
-    const rebuilt = await rebuild({ directory, volumeKind, keys, incarnationDeadMs }, request, report).finally(() =>
+    const rebuilt = await rebuild({ directory, volumeKind, historyRoot, keys, incarnationDeadMs }, request, report).finally(() =>
       clearInterval(showing),
     );
     // The volume is whole by now, so a failure here must not advise another rebuild.
-    const given = await giveControlAway(directory).catch((error: unknown) => causeOf(error).trim());
+    const given = await giveControlAway(directory, historyRoot).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")
       await print(
         stdout,

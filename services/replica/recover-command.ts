@@ -34,7 +34,7 @@ export async function runRecover(config: Config): Promise<number> {
     process.stdout.write(`${volumeRoot} ${sentenceOf(await recoverVolume(config))}\n`);
     return 0;
   } catch (error) {
-    const advice = refusalOf(error, volumeRoot)?.advice;
+    const advice = refusalOf(error, volumeRoot, config.historyRoot)?.advice;
     const next = advice ?? "Nothing is lost; run this again when the cause is gone.";
     process.stderr.write(
       `${volumeRoot} is not recovered: ${advice ? (error as Error).message : causeOf(error)}\nFiles changed last may be as they were before. ${next}\n`,

@@ -6,11 +6,11 @@ import { type BootState, Generations } from "../storage/recovery/generations.js"
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { Replay, type Replayed } from "../storage/recovery/replay.js";
 import { hasControl } from "../volume/is-volume.js";
-import { PosixVolume } from "../volume/posix.js";
 import type { Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
 import { Visit } from "./visit.js";
+import { openPaired } from "../history/pairing.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
@@ -25,7 +25,7 @@ export async function recoverVolume(config: Config): Promise<Recovered> {
   if (!(await hasControl(config.volumeRoot))) return "NO_VOLUME";
   const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   failed.catch(() => undefined);
-  const volume = await PosixVolume.open(config.volumeRoot, config.volumeKind, fail);
+  const volume = await openPaired(config, fail);
   const recovered = (await wasServed(volume)) ? await Promise.race([failed, recover(volume, config)]) : "NO_VOLUME";
   await volume.close();
   return recovered;

@@ -18,7 +18,7 @@ import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { findForeignControl } from "../volume/control-owner.js";
 import { isDenied } from "../volume/denied.js";
 import { CONTROL } from "../volume/root.js";
-import { VolumeRefusedError } from "../volume/volume.js";
+import { HistoryRootError, VolumeRefusedError } from "../volume/volume.js";
 
 export interface Refusal {
   /** The line of the log. */
@@ -31,6 +31,7 @@ export interface Refusal {
 
 /** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the way out. */
 const REFUSALS = [
+  [HistoryRootError, "the history root cannot be used", false],
   [VolumeRefusedError, "volumeRoot cannot be used", false],
   [NewVolumeRefusedError, "no new volume was started", false],
   [UnfinishedRebuildError, "a rebuild has not ended", false],
@@ -51,8 +52,8 @@ export function causeOf(error: unknown): string {
 }
 
 /** Undefined for a failure that no check has foreseen. */
-export function refusalOf(error: unknown, root: string): Refusal | undefined {
-  const advice = repairAdvice(root);
+export function refusalOf(error: unknown, root: string, historyRoot?: string): Refusal | undefined {
+  const advice = repairAdvice(root, historyRoot);
   const [, what, isRepairable] = REFUSALS.find(([type]) => error instanceof type) ?? [];
   if (what) return { what, code: EXIT_CONFIG, error: (error as Error).message, ...(isRepairable && { advice }) };
   if (!isDamage(error)) return undefined;
@@ -80,9 +81,9 @@ export async function foreignFileOf(
   };
 }
 
-export const failureOf = (error: unknown, root: string): Refusal => ({
+export const failureOf = (error: unknown, root: string, historyRoot?: string): Refusal => ({
   what: "the start has failed",
   code: EXIT_FAILED,
   error: causeOf(error),
-  advice: `If files below .safefile are damaged or missing: ${repairAdvice(root)} logLevel debug shows where the start failed.`,
+  advice: `If files below .safefile are damaged or missing: ${repairAdvice(root, historyRoot)} logLevel debug shows where the start failed.`,
 });

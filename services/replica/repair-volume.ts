@@ -26,12 +26,13 @@ import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { describeForeign } from "../volume/foreign-names.js";
 import { hasControl } from "../volume/is-volume.js";
-import { PosixVolume } from "../volume/posix.js";
 import { Reserve } from "../volume/reserve.js";
 import { fromReserve } from "../volume/spending.js";
 import { unless, type Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { Visit } from "./visit.js";
+import { assertNewTreeMayBegin, openPaired } from "../history/pairing.js";
+import { HISTORY_MARK, readHistoryMark, replaceHistoryMark } from "../storage/protocol/history-mark.js";
 
 export interface RepairOptions extends PackOptions {
   readonly dryRun: boolean;
@@ -46,12 +47,13 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     new RepairRefusedError(
       `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${rebuildAdvice(config)}`,
     );
+  await assertNewTreeMayBegin(config);
   // To open the directory would turn it into a volume.
   if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume();
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
   // A failed flush also rejects its call, which ends the repair.
-  const real = await PosixVolume.open(config.volumeRoot, config.volumeKind, () => undefined);
+  const real = await openPaired(config, undefined, true);
   try {
     if (!(await wasServed(real))) throw noVolume();
     const members = await membersLeft(real);
@@ -65,6 +67,11 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     // A full volume that no replica can serve could never be emptied (I20).
     await fromReserve(async () => {
       const format = await mendFormat(volume, await surveyManifests(volume), report, mirrored);
+      const { roots } = volume;
+      if (roots && !(await readHistoryMark(roots)))
+        await report.step(`write ${roots.historyPath}/${HISTORY_MARK}, which is damaged or missing`, () =>
+          replaceHistoryMark(roots, { volumeId: format.volumeId }),
+        );
       const missing = await missingDirectories(volume, format);
       if (missing.length > 0)
         await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));

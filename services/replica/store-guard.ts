@@ -1,6 +1,6 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { rebuildCommand } from "../config/rebuild-command.js";
+import { treeRebuildCommand, rebuildCommand } from "../config/rebuild-command.js";
 import { markOutdated } from "../mirror/lost-volume.js";
 import { repairAdvice, restoreCommand } from "../model/repair-advice.js";
 import { pause, within } from "../model/waiting.js";
@@ -9,10 +9,9 @@ import { formatLeft } from "../storage/protocol/format.js";
 import { describeForeign } from "../volume/foreign-names.js";
 import { closeMode } from "../volume/store-mode.js";
 import type { Served } from "./serving.js";
-import { isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
+import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
+import { inEachRoot } from "../volume/history-root.js";
 
-/** The directories whose mode keeps other users out of the store. */
-const TOPS = ["."];
 /** A volume that hangs must not keep a replica from ending. */
 const DIAGNOSIS_MS_MAX = 500;
 /** The other program may still be at work, and only its result tells a deletion from a replacement. */
@@ -45,14 +44,14 @@ export class StoreGuard {
     await this.closeModes();
     const hasFormat = (await formatLeft(engine.volume)) !== undefined;
     if (hasFormat) notices.incidents.close("format");
-    if (hasFormat && !(await isOutdated(engine))) return;
+    if (hasFormat && !(await isOutdated(engine)) && !(await isHistoryLost(engine))) return;
     const loss = await lossOf(engine);
     if (loss) return leave(await this.report(loss));
     if (hasFormat) return;
     const what = ".safefile/format is damaged or missing, so no replica can start.";
     notices.incidents.open("format", {
       kind: "CORRUPTION",
-      message: `${what} ${repairAdvice(this.config.volumeRoot)}`,
+      message: `${what} ${repairAdvice(this.config.volumeRoot, this.config.historyRoot)}`,
     });
   }
 
@@ -81,19 +80,20 @@ export class StoreGuard {
     const { engine, notices } = this.parts;
     const { incidents } = notices;
     const nowMs = Date.now();
-    for (const place of TOPS) {
+    for (const place of inEachRoot(engine.volume, ".")) {
+      const shown = place === "." ? ".safefile" : this.config.historyRoot;
       const key = `mode ${place}`;
       const opened = await closeMode(engine.volume, place);
       if (opened?.isClosed !== false) incidents.close(key);
       if (!opened || incidents.isOpen(key)) continue;
-      const what = `.safefile has got mode ${opened.mode.toString(8)}, which lets other users into the history.`;
+      const what = `${shown} has got mode ${opened.mode.toString(8)}, which lets other users into the history.`;
       const undo = this.closedMs
         ? ` If the modes of your files were changed, too, ${restoreCommand(this.closedMs)} takes all files back to ` +
           "the last state that is recorded before; try it with --dry-run."
         : "";
       const message = opened.isClosed
-        ? `${what} The replica has set mode 700 again. Keep \`chmod -R\` out of .safefile.${undo}`
-        : `${what} The replica cannot change that: give .safefile mode 700, and the replicas' user as its owner.`;
+        ? `${what} The replica has set mode 700 again. Keep \`chmod -R\` out of ${shown}.${undo}`
+        : `${what} The replica cannot change that: give ${shown} mode 700, and the replicas' user as its owner.`;
       this.log.warn(message);
       if (opened.isClosed) incidents.report({ kind: "ACCESS", message }, key);
       else incidents.open(key, { kind: "ACCESS", message });
@@ -116,8 +116,8 @@ export class StoreGuard {
     disconnect();
     await pause(SETTLE_MS);
     const loss = (await this.diagnose()) ?? first;
-    const command = rebuildCommand(this.config);
-    if (loss === "outdated" && command)
+    const command = (loss === "history" ? rebuildCommand : treeRebuildCommand)(this.config);
+    if (loss === "outdated" && command && !engine.volume.roots)
       await within(DIAGNOSIS_MS_MAX, markOutdated(engine.volume)).catch(() => undefined);
     const way = command ? ` and all replicas, and run ${command}.` : ". No mirror is set, so restore a backup.";
     const advice = loss === "partial" ? ", and start the replica: it says whether more has to be done." : way;

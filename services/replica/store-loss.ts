@@ -6,12 +6,15 @@ import { formatLeft } from "../storage/protocol/format.js";
 import { identityOf, isAlone } from "../storage/protocol/incarnation.js";
 import { closedName, stagingOf } from "../storage/protocol/names.js";
 import type { Engine } from "./engine.js";
+import { readHistoryMark } from "../storage/protocol/history-mark.js";
+import { StoreRemains } from "../mirror/store-remains.js";
 
 /** What another program may have done to the store, such that a replica cannot go on. */
 export const LOSSES = {
   wiped: "deleted or renamed the files in .safefile",
   overwritten: "overwritten the files in .safefile, as ransomware does",
   outdated: "replaced .safefile by an older copy",
+  history: "deleted or overwritten the files in the history root",
   partial: "deleted entries in .safefile that this replica needs",
 } as const;
 export type StoreLoss = keyof typeof LOSSES;
@@ -22,6 +25,7 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   const { id } = incarnation;
   const has = (place: string): Promise<boolean> => volume.isThere(volume.control(place));
   if (!incarnation.hasEntered) return undefined;
+  if (await isHistoryLost(engine)) return "history";
   if (!(await formatLeft(volume)) && !(await identityOf(volume, id)))
     return (await has("format")) ? "overwritten" : "wiped";
   if (await isOutdated(engine)) return "outdated";
@@ -31,8 +35,14 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   return !(await has("staging")) || (await isAlone(volume, id)) ? "partial" : undefined;
 }
 
-/** Whether both the manifest and its witness are older than one that this replica has seen. */
+/** A repair makes the mark or the manifest again, if the other one is left. */
+export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
+  return !!volume.roots && !(await readHistoryMark(volume.roots)) && !(await new StoreRemains(volume).manifest());
+}
+
+/** Whether the tree is older than its history root, or both the manifest and its witness have gone back. */
 export async function isOutdated({ volume, archive }: Engine): Promise<boolean> {
+  if (await new Witness(volume).isTreeOutdated()) return true;
   const read = (manifests: Manifests) =>
     manifests.current().catch((error: unknown) => {
       if (!(error instanceof ManifestLostError)) throw error;

@@ -6,7 +6,6 @@ import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { livingReplica } from "../storage/recovery/living-replica.js";
-import { PosixVolume } from "../volume/posix.js";
 import { Reserve } from "../volume/reserve.js";
 import { orFromReserve } from "../volume/spending.js";
 import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
@@ -15,6 +14,7 @@ import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 import { type Run, supervise } from "./supervisor.js";
+import { openPaired } from "../history/pairing.js";
 
 /** For how many heartbeats a replica is watched. */
 const BEATS = 2;
@@ -43,7 +43,7 @@ export async function serveEmbedded(
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
-    if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume)}`);
+    if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
     if ([VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
       throw new StartError(error.message);
     if (codeOf(error) === undefined) throw error;
@@ -60,7 +60,7 @@ export async function serveEmbedded(
 async function takeVolume(config: Config, root: string, state: string, notices: Run["notices"]): Promise<RunFile> {
   await assertNotLost(config);
   // A failed flush also rejects its call, and nothing is acknowledged here.
-  const volume = await PosixVolume.open(root, config.volumeKind, () => undefined);
+  const volume = await openPaired({ ...config, volumeRoot: root });
   await openFormat(volume);
   const { volume: reserved } = await Reserve.open(volume, config);
   await orFromReserve(async () => {

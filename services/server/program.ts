@@ -3,7 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
-import { rebuildCommand } from "../config/rebuild-command.js";
+import { treeRebuildCommand } from "../config/rebuild-command.js";
 import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
@@ -47,7 +47,7 @@ function readSettings(directory: string | undefined, options: Options): Config {
 
 function settings(directory: string | undefined, options: Options): Config {
   const config = readSettings(directory, options);
-  assertExists(config.volumeRoot, rebuildCommand(config));
+  assertExists(config.volumeRoot, treeRebuildCommand(config));
   return config;
 }
 
@@ -155,9 +155,9 @@ program
 
 program
   .command("rebuild")
-  .description("make a volume anew from its mirror; after an interruption, the same command goes on")
+  .description("make a volume anew from its mirror or history root; after an interruption, the same command goes on")
   .argument("<DIR>", "an empty or missing directory; with --in-place, the volume's own", exact)
-  .requiredOption("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
+  .option("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX; without it, --history and --in-place", exact)
   .addOption(
     new Option(
       "--as-of <TIME>",
@@ -171,7 +171,9 @@ program
   .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
   .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
-    readSettings(directory, program.opts());
+    const { historyRoot } = readSettings(directory, program.opts());
+    if (request.from === undefined && historyRoot === undefined)
+      program.error("error: required option '--from <URL>' not specified");
     become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
   });
 

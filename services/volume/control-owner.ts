@@ -1,7 +1,7 @@
 /** The user to whom `.safefile` belongs. Replicas run as that user, and cannot use what root leaves there. */
 import { execFile, spawnSync } from "node:child_process";
 import { constants, existsSync } from "node:fs";
-import { access, lstat, readdir, stat } from "node:fs/promises";
+import { access, lstat, readdir, realpath, stat } from "node:fs/promises";
 import path from "node:path";
 import { promisify } from "node:util";
 import { CONTROL } from "./root.js";
@@ -33,14 +33,15 @@ export async function asControlOwner(directory: string): Promise<[string, ...str
 }
 
 /**
- * Gives what root has made in `.safefile` to the owner of that, or else to the owner of `directory`. Returns that user;
- * undefined if it is root.
+ * Gives what root has made in `.safefile` and the history root to their owner, or else to the owner of `directory`.
+ * Returns that user; undefined if it is root.
  */
-export async function giveControlAway(directory: string): Promise<number | undefined> {
-  const control = await stat(path.join(directory, CONTROL));
-  const { uid, gid } = control.uid === 0 ? await stat(directory) : control;
+export async function giveControlAway(directory: string, historyRoot?: string): Promise<number | undefined> {
+  const roots = [path.resolve(directory, CONTROL), ...(historyRoot ? [await realpath(historyRoot)] : [])];
+  const owners = await Promise.all(roots.map((root) => stat(root)));
+  const { uid, gid } = owners.find((each) => each.uid !== 0) ?? (await stat(directory));
   if (process.geteuid?.() !== 0 || uid === 0) return undefined;
-  await promisify(execFile)("chown", ["-Rh", `${uid}:${gid}`, path.resolve(directory, CONTROL)]);
+  await promisify(execFile)("chown", ["-Rh", `${uid}:${gid}`, ...roots]);
   return uid;
 }
 

@@ -48,12 +48,18 @@ async function* foreignBelow(volume: Volume, place: string, signal?: AbortSignal
 
 /** Searches the store. Returns a sentence about its foreign entries; undefined if it has none. */
 export async function describeForeign(volume: Volume, signal?: AbortSignal): Promise<string | undefined> {
+  const { roots } = volume;
+  const inTree = await describeIn(roots?.tree ?? volume, ".safefile", signal);
+  return inTree ?? (roots && (await describeIn(roots.history, roots.historyPath, signal)));
+}
+
+async function describeIn(volume: Volume, shown: string, signal?: AbortSignal): Promise<string | undefined> {
   let [first, count] = ["", 0];
   for await (const place of foreignBelow(volume, ".", signal)) if (++count === 1) first = place;
   if (count === 0) return undefined;
   const what = `${JSON.stringify(first)}${count > 1 ? ` and ${count - 1} more` : ""}`;
   return (
-    `Another program has put ${what} into .safefile. Safefile passes over such entries. ` +
-    "Keep that program out of .safefile, and delete them once `safefile verify` reports no loss."
+    `Another program has put ${what} into ${shown}. Safefile passes over such entries. ` +
+    `Keep that program out of ${shown}, and delete them once \`safefile verify\` reports no loss.`
   );
 }

@@ -19,6 +19,8 @@ const TOP = [
   "incarnations|members|generations|starts|locks|incidents|audit|redis|clock|mirror|reports|notified|reserve|lifted",
   `${JOBS}|found|server|rebuild|verification|repairing|repaired|outdated`,
   `format(\\.${ID})?|witness\\.\\d+|rebuilt\\.${ID}`,
+  // Those of a history root, which may be the top of a file system.
+  "volume|packed|lost\\+found|move\\.lock",
 ].join("|");
 
 /** Pairs of a directory and its own names. Listings of these directories leave all other names out. */

@@ -2,6 +2,7 @@
 import { VolumeFullError } from "../../errors/index.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
+import { historyOf } from "../../volume/history-root.js";
 
 /** A capture leaves this share of the volume to writers, up to a limit. */
 const LEFT_SHARE = 1 / 16;
@@ -9,7 +10,7 @@ const LEFT_BYTES_MAX = 1024 ** 3;
 const LEFT_INODES = 256;
 
 export async function freeBytesOf(volume: Volume): Promise<number> {
-  const room = await volume.space?.().room();
+  const room = await historyOf(volume).space?.().room();
   if (!room) return Number.POSITIVE_INFINITY;
   if (room.inodesFree < Math.min(LEFT_INODES, LEFT_SHARE * room.inodes)) return 0;
   return Math.max(0, Math.floor(room.freeBytes - Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes)));

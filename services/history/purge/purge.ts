@@ -22,6 +22,7 @@ import { copiesOf } from "./copies.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
+import { isHistoryName, shownName } from "../../volume/history-root.js";
 
 /** Enough to show where a moved tree came from. */
 const FORMER_PATHS_MAX = 10;
@@ -193,7 +194,7 @@ export class Purge {
       remaining: [...remaining.values()].sort(
         (left, right) => byText(left.path, right.path) || left.revision - right.revision,
       ),
-      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])],
+      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])].map((name) => this.dependencies.volume.roots && isHistoryName(name) ? shownName(this.dependencies.volume, name) : name),
       warnings,
       formerPaths: await this.formerPathsOf(named),
     };

@@ -2,7 +2,7 @@
 import { ulid } from "ulid";
 import type { State } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
-import {
+import { HISTORY_ROOT,
   checkFormat,
   EXACT_TREES,
   FEATURES,
@@ -22,6 +22,7 @@ import { listed, readAll } from "./files.js";
 import type { ManifestSurvey } from "./manifest-survey.js";
 import { packFiles } from "./pack-files.js";
 import { RepairRefusedError, type Report } from "./report.js";
+import { readHistoryMark } from "../../storage/protocol/history-mark.js";
 
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 
@@ -48,7 +49,9 @@ export async function mendFormat(
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
   // Likewise with the feature, of which only the manifest that counts proves that it has not begun.
   if (isExact || (version >= 3 && !manifests.current)) features.push(EXACT_TREES);
-  const volumeId = VOLUME_ID.exec(text ?? "")?.[1] ?? (await idLeft(volume, mirrored)) ?? ulid();
+  if (volume.roots) features.push(HISTORY_ROOT);
+  const marked = volume.roots && (await readHistoryMark(volume.roots));
+  const volumeId = marked?.volumeId ?? VOLUME_ID.exec(text ?? "")?.[1] ?? (await idLeft(volume, mirrored)) ?? ulid();
   const format = { volumeId, version, features };
   const wrong = stated?.version === version ? `lacks the feature ${EXACT_TREES}` : `says format ${stated?.version}`;
   const why = text === undefined ? "is missing" : stated ? wrong : "is damaged";

@@ -23,6 +23,7 @@ import { marksOf } from "./marks.js";
 import type { PackChoice } from "./pack-choice.js";
 import { counted, type Report } from "./report.js";
 import type { TableSurvey } from "./table-survey.js";
+import { shownName } from "../../volume/history-root.js";
 
 export interface Findings {
   readonly format: Format;
@@ -70,7 +71,7 @@ export class ManifestRepair {
     if (!manifest) return;
     this.tellLosses(report);
     for (const { name, file } of findings.packs.returning)
-      await report.step(`bring the pack ${name} back from .safefile/${file}`, async () => {
+      await report.step(`bring the pack ${name} back from ${shownName(this.volume, file)}`, async () => {
         await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
         await keepFound(volume, `${PACKS_DIRECTORY}/${name}`);
         await renameOnce(volume, volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
@@ -82,7 +83,7 @@ export class ManifestRepair {
     for (const { name, file } of spare) {
       const isForgotten = forgotten.some((each) => each.name === name);
       const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
-      await report.step(`move .safefile/${file} to found/${why}`, () => keepFound(volume, file));
+      await report.step(`move ${shownName(this.volume, file)} to found/${why}`, () => keepFound(volume, file));
     }
     await this.keepLoose(manifest, report);
     await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
@@ -94,7 +95,7 @@ export class ManifestRepair {
       });
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
-    for (const { file } of locked) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+    for (const { file } of locked) await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
   }
 
   /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */
@@ -131,7 +132,7 @@ export class ManifestRepair {
       if (!locked.has(name)) report.lose(`the missing pack ${name} with ${counted(changes, "change")}${rest}`);
     for (const { file } of packs.conflicting)
       report.lose(
-        `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
+        `the revisions that only ${shownName(this.volume, file)} has: it overlaps a pack that counts, and stays for a person`,
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
     const kept = this.isRebuilt && mayLackPaths(manifests, packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];

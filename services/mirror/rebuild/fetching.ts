@@ -16,6 +16,7 @@ import { makeHeads } from "./new-heads.js";
 import { type Progress, type RebuildReport, sizeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 import type { Workplace } from "./workplace.js";
+import { historyOf } from "../../volume/history-root.js";
 
 /** One connection to an object store is slow, and a few keep a disk busy. */
 const PARALLEL = 8;
@@ -47,7 +48,7 @@ export class Fetching {
     const lacking: MirrorFile[] = [];
     for (const file of files) if (!(await volume.stat(volume.control(file.place)))) lacking.push(file);
     const sizeBytes = bytesOf(lacking);
-    const freeBytes = (await volume.space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    const freeBytes = (await historyOf(volume).space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
     if (freeBytes < sizeBytes)
       throw new RebuildRefusedError(
         `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Free some space, also for the live files.`,

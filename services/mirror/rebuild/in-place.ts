@@ -31,6 +31,8 @@ export async function assertReplaceable(volume: Volume, state: State, watchMs: n
         "Check both arguments. To replace that volume's history, move its .safefile out of the directory first.",
     );
   const current = await new StoreRemains(volume).manifest();
+  if (volume.roots && current && numberOf(current.name) >= state.epoch && (await wasOffered(volume, state)))
+    throw new RebuildRefusedError("Its history root is no older than the mirror. Leave out --from.");
   if (!current || numberOf(current.name) < state.epoch) return;
   // An older copy that has been served since may have any epoch. But it has offered neither this state nor a later one.
   if (current.name !== state.manifestName && !(await wasOffered(volume, state))) return;

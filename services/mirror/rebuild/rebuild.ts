@@ -1,4 +1,4 @@
-/** Makes a volume anew from its mirror. docs/internals/rebuild.md has the steps, and what a kill leaves of each. */
+/** Makes a volume anew from its mirror or history root. docs/internals/rebuild.md has the steps. */
 import assert from "node:assert/strict";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { Manifests } from "../../history/manifest/manifests.js";
@@ -10,7 +10,6 @@ import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
 import { Filler } from "../../volume/fill/filler.js";
-import type { VolumeKind } from "../../volume/kind.js";
 import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
@@ -30,12 +29,13 @@ import {
   timeAskedFor,
   treeAskedFor,
 } from "./request.js";
-import { type Note, type Takeover, Workplace } from "./workplace.js";
+import { type Site, type Note, type Takeover, Workplace } from "./workplace.js";
 import { WrittenPacks } from "./written-packs.js";
+import { inEachRoot, shownName } from "../../volume/history-root.js";
+import { openHistoryRoot } from "../../volume/history-directory.js";
+import { continueHistory, idOfHistory, inspectTree } from "./kept-history.js";
 
-export interface RebuildSettings {
-  readonly directory: string;
-  readonly volumeKind: "auto" | VolumeKind;
+export interface RebuildSettings extends Site {
   readonly keys: readonly PackKey[];
   /** For how long a rebuild in place watches the heartbeats of replicas that may still run. */
   readonly incarnationDeadMs?: number;
@@ -53,19 +53,22 @@ export interface Rebuilt extends Written, Selection, Pick<Plan, "behindHeads"> {
   readonly inPlace: boolean;
   /** The directory had live entries, and they are as they were. */
   readonly keepsFiles: boolean;
+  /** The source was the history root. */
+  readonly keepsHistory?: true;
 }
 
 /** It needs no Redis, and only reads the mirror. It may be killed and repeated. Throws RebuildRefusedError. */
 export async function rebuild(settings: RebuildSettings, request: RebuildRequest, report: RebuildReport) {
   if (request.inPlace && (request.snapshot !== undefined || request.path !== undefined))
     throw new RebuildRefusedError("--in-place takes neither --snapshot nor --path. Use `safefile restore` afterwards.");
+  if (request.from === undefined) return await new FromHistoryRoot(settings, request, report).run();
   const store = await openStore(request.from).catch((error: unknown) => {
     throw error instanceof RangeError ? new RebuildRefusedError(`--from ${error.message}.`) : error;
   });
   try {
     const asOfMs = timeAskedFor(request, Date.now());
     const source = asOfMs === undefined ? store : await sourceAt(store, asOfMs, report);
-    return await new Rebuild(settings, request, asOfMs, new MirrorReader(source, settings.keys), store, report).run();
+    return await new FromMirror(settings, request, asOfMs, new MirrorReader(source, settings.keys), store, report).run();
   } finally {
     store.close();
   }
@@ -89,19 +92,98 @@ async function sourceAt(store: MirrorStore, asOfMs: number, report: RebuildRepor
   return past;
 }
 
+/** The steps that do not depend on the source. */
 class Rebuild {
-  private readonly tree: Selection["tree"];
+  protected readonly tree: Selection["tree"];
 
   constructor(
-    private readonly settings: RebuildSettings,
-    private readonly request: RebuildRequest,
+    protected readonly settings: RebuildSettings,
+    protected readonly request: RebuildRequest,
+    protected readonly report: RebuildReport,
+  ) {
+    this.tree = treeAskedFor(request);
+  }
+
+  protected async tellOfOldStore(workplace: Workplace): Promise<void> {
+    const { volume } = workplace;
+    const old = await workplace.oldStore();
+    for (const aside of old ? inEachRoot(volume, old.aside) : []) if (await volume.stat(volume.control(aside)))
+      this.report.say(`What was left of the old store is in ${shownName(volume, aside)}. Delete it when all is back.`);
+    for (const loss of old?.losses ?? []) this.report.lose(loss);
+  }
+
+  protected snapshotIn({ snapshots }: Manifest): Snapshot | undefined {
+    const snapshot = snapshots?.find(({ name }) => name === this.request.snapshot);
+    if (!snapshot || isWithin(this.tree, snapshot.path) || isWithin(snapshot.path, this.tree)) return snapshot;
+    throw new RebuildRefusedError(
+      `The snapshot ${snapshot.name} is of ${JSON.stringify(snapshot.path)}, and has nothing of ${JSON.stringify(this.tree)}.`,
+    );
+  }
+
+  protected async write(workplace: Workplace, note: Note): Promise<Rebuilt> {
+    const { volume } = workplace;
+    const { report, tree, settings } = this;
+    const manifests = new Manifests(volume, () => assert.fail("reading changes no manifest"));
+    const archive = new Archive(manifests, new Packs(volume, { keys: settings.keys }));
+    const { manifest } = await manifests.current();
+    await assertKeys(archive.packs, manifest);
+    const selection = { tree, snapshot: this.snapshotIn(manifest) };
+    const { timeMs, schedules, keepsFiles = false } = note;
+    const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
+    // Only a person can tell later work from damage.
+    if (keepsFiles) return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0 };
+    await using filler = await Filler.open(settings.directory, volume.kind);
+    const plan = await planOf(archive, selection, report);
+    if (tree !== "" && !hasEntryIn(plan, tree))
+      throw new RebuildRefusedError(
+        `That state has nothing at ${JSON.stringify(tree)}. Run the command with other options: it keeps what it has fetched.`,
+      );
+    await workplace.writeNote(note);
+    await using packs = new WrittenPacks(workplace, note);
+    const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };
+    const written = await new LiveTree(parts, plan).write();
+    return { ...written, ...facts, behindHeads: plan.behindHeads };
+  }
+}
+
+class FromHistoryRoot extends Rebuild {
+  async run(): Promise<Rebuilt> {
+    const { settings, request, report } = this;
+    const { directory, volumeKind, historyRoot, keys, incarnationDeadMs = WATCH_MS } = settings;
+    if (historyRoot === undefined || !request.inPlace || request.asOf !== undefined)
+      throw new RebuildRefusedError("Without --from, it needs --history and --in-place, and takes no --as-of.");
+    const history = await openHistoryRoot({ volumeRoot: directory, volumeKind }, historyRoot);
+    const volumeId = await idOfHistory(history, historyRoot).finally(() => history.close());
+    const takeover: Takeover = { volumeId, inspect: (volume) => inspectTree(volume, keys, incarnationDeadMs) };
+    await using workplace = await Workplace.openInPlace(settings, takeover, true);
+    const { volume } = workplace;
+    report.say(`Rebuilding from the history in ${historyRoot}.`);
+    await this.tellOfOldStore(workplace);
+    const note = (await workplace.readNote()) ?? {
+      ...(await continueHistory(volume)),
+      options: "",
+      losses: [],
+      written: {},
+      keepsFiles: (await volume.listLive("")).length > 0,
+    };
+    const rebuilt = await this.write(workplace, note);
+    report.begin("flush");
+    await workplace.finish(rebuilt.manifest);
+    return { ...rebuilt, keepsHistory: true };
+  }
+}
+
+class FromMirror extends Rebuild {
+  constructor(
+    settings: RebuildSettings,
+    request: RebuildRequest,
     private readonly asOfMs: number | undefined,
     private readonly reader: MirrorReader,
     /** The mirror as it is now, where `reader` may show an earlier time. */
     private readonly store: MirrorStore,
-    private readonly report: RebuildReport,
+    report: RebuildReport,
   ) {
-    this.tree = treeAskedFor(request);
+    super(settings, request, report);
   }
 
   async run(): Promise<Rebuilt> {
@@ -123,7 +205,7 @@ class Rebuild {
     const { inPlace } = this.request;
     const hasBegun = inPlace ? Workplace.hasBegunInPlace : Workplace.hasBegun;
     const choice = (await hasBegun(directory, volumeKind)) ? undefined : await this.choose();
-    if (!inPlace) return { choice, opened: await Workplace.open(directory, volumeKind) };
+    if (!inPlace) return { choice, opened: await Workplace.open(this.settings) };
     const takeover: Takeover | undefined = choice && {
       volumeId: choice.state.format.volumeId,
       inspect: async (volume) => {
@@ -131,15 +213,7 @@ class Rebuild {
         return await lostChangesOf(volume, choice.state);
       },
     };
-    return { choice, opened: await Workplace.openInPlace(directory, volumeKind, takeover) };
-  }
-
-  private async tellOfOldStore(workplace: Workplace): Promise<void> {
-    const { volume } = workplace;
-    const old = await workplace.oldStore();
-    if (old && (await volume.stat(volume.control(old.aside))))
-      this.report.say(`What was left of the old store is in .safefile/${old.aside}. Delete it when all is back.`);
-    for (const loss of old?.losses ?? []) this.report.lose(loss);
+    return { choice, opened: await Workplace.openInPlace(this.settings, takeover) };
   }
 
   private async choose(): Promise<Choice> {
@@ -148,14 +222,6 @@ class Rebuild {
     const choice = await chooseState(this.reader, wanted, this.report);
     this.snapshotIn(choice.state.manifest);
     return choice;
-  }
-
-  private snapshotIn({ snapshots }: Manifest): Snapshot | undefined {
-    const snapshot = snapshots?.find(({ name }) => name === this.request.snapshot);
-    if (!snapshot || isWithin(this.tree, snapshot.path) || isWithin(snapshot.path, this.tree)) return snapshot;
-    throw new RebuildRefusedError(
-      `The snapshot ${snapshot.name} is of ${JSON.stringify(snapshot.path)}, and has nothing of ${JSON.stringify(this.tree)}.`,
-    );
   }
 
   /** Brings the manifest and all files of a state to the volume. Until live files are written, that may be another state than before. */
@@ -204,30 +270,5 @@ class Rebuild {
     throw new RebuildRefusedError(
       `It holds live files of the state of ${timeText(timeMs)}, from a rebuild ${options ? `with ${options}` : "without --as-of, --snapshot and --path"}. Repeat that one, or empty the directory, with its .safefile.`,
     );
-  }
-
-  private async write(workplace: Workplace, note: Note): Promise<Rebuilt> {
-    const { volume } = workplace;
-    const { report, tree, settings } = this;
-    const manifests = new Manifests(volume, () => assert.fail("reading changes no manifest"));
-    const archive = new Archive(manifests, new Packs(volume, { keys: settings.keys }));
-    const { manifest } = await manifests.current();
-    await assertKeys(archive.packs, manifest);
-    const selection = { tree, snapshot: this.snapshotIn(manifest) };
-    const { timeMs, schedules, keepsFiles = false } = note;
-    const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
-    // Only a person can tell later work from damage.
-    if (keepsFiles) return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0 };
-    await using filler = await Filler.open(settings.directory, volume.kind);
-    const plan = await planOf(archive, selection, report);
-    if (tree !== "" && !hasEntryIn(plan, tree))
-      throw new RebuildRefusedError(
-        `That state has nothing at ${JSON.stringify(tree)}. Run the command with other options: it keeps what it has fetched.`,
-      );
-    await workplace.writeNote(note);
-    await using packs = new WrittenPacks(workplace, note);
-    const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };
-    const written = await new LiveTree(parts, plan).write();
-    return { ...written, ...facts, behindHeads: plan.behindHeads };
   }
 }

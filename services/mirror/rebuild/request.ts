@@ -3,7 +3,8 @@ import { parseWhen } from "../../model/when.js";
 
 /** What the operator has asked for, as it was typed. A rebuild goes on when it is asked for the same again. */
 export interface RebuildRequest {
-  readonly from: string;
+  /** Without it, the history root is the source. */
+  readonly from?: string | undefined;
   readonly asOf?: string | undefined;
   readonly snapshot?: string | undefined;
   readonly path?: string | undefined;
@@ -31,7 +32,7 @@ export function treeAskedFor({ path = "." }: RebuildRequest): FilePath | "" {
 }
 
 /** A sentence with a space before it, for a rebuild that lacks something; empty where versions cannot help. */
-export function otherWayOf({ from, asOf }: RebuildRequest): string {
+export function otherWayOf({ from = "", asOf }: RebuildRequest): string {
   if (!/^s3:/i.test(from)) return "";
   return asOf === undefined
     ? " If the bucket keeps versions, --as-of with a time before the harm also reads what was deleted or overwritten."

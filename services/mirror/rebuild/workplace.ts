@@ -2,7 +2,7 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { allows } from "../../old-formats/capabilities.js";
-import {
+import { HISTORY_ROOT,
   checkFormat,
   createFormat,
   EXACT_TREES,
@@ -26,6 +26,12 @@ import { readWhole } from "../../volume/stale-names.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
+import { inEachRoot, inHistory } from "../../volume/history-root.js";
+import { openRoots } from "../../volume/history-directory.js";
+import { closeToOthers } from "../../volume/store-copy.js";
+import { assertUnused } from "../../history/pairing.js";
+import { replaceHistoryMark } from "../../storage/protocol/history-mark.js";
+import { assertMayTake, assertSameRoots, setHistoryAside } from "./second-root.js";
 
 const DIRECTORY = "rebuild";
 const NOTE = `${DIRECTORY}/note`;
@@ -33,7 +39,13 @@ const NOTE = `${DIRECTORY}/note`;
 const [CLEARING, CLEARED] = [`${DIRECTORY}/clearing`, `${DIRECTORY}/cleared`];
 
 /** Where a rebuild in place keeps the old store, and which lost changes that has named. */
-const OldStore = z.object({ aside: z.string(), losses: z.array(z.string()) });
+const OldStore = z.object({ aside: z.string(), losses: z.array(z.string()), keepsHistory: z.boolean().optional() });
+
+export interface Site {
+  readonly directory: string;
+  readonly volumeKind: "auto" | VolumeKind;
+  readonly historyRoot?: string | undefined;
+}
 
 /** What a rebuild in place needs to take a directory. */
 export interface Takeover {
@@ -103,8 +115,10 @@ export class Workplace implements AsyncDisposable {
   }
 
   /** Call `hasBegun` first. */
-  static open(directory: string, kind: "auto" | VolumeKind): Promise<Workplace> {
-    return Workplace.take(directory, kind, async (volume, lock) => {
+  static open(site: Site): Promise<Workplace> {
+    return Workplace.take(site, async (volume, lock) => {
+      if (volume.roots && !(await formatLeft(volume))) await assertUnused(volume.roots, true);
+      else await assertSameRoots(volume);
       await createFormat(volume, 3, [REBUILDING]);
       // A replica may have been first, or another rebuild may have ended.
       await isRebuilding(volume);
@@ -113,23 +127,32 @@ export class Workplace implements AsyncDisposable {
     });
   }
 
-  /** Without `takeover`, it goes on with the rebuild that has begun. */
-  static openInPlace(directory: string, kind: "auto" | VolumeKind, takeover?: Takeover): Promise<Workplace> {
-    return Workplace.take(directory, kind, async (volume, lock) => {
+  /** Without `takeover`, it goes on with the rebuild that has begun. With `keepsHistory`, the history root stays. */
+  static openInPlace(site: Site, takeover?: Takeover, keepsHistory = false): Promise<Workplace> {
+    return Workplace.take(site, async (volume, lock) => {
       await lock();
       if (!(await isInPlace(volume))) {
         if (!takeover) throw new RebuildRefusedError("Another rebuild has just ended there.");
-        const old = { aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
+        await assertMayTake(volume, takeover.volumeId);
+        const old = { keepsHistory, aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
         // The reserve holds no data, and its space may be needed.
         for (const name of [NOTE, CLEARING, CLEARED, "reserve"]) await removeTree(volume, name);
         await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
         await volume.syncAll();
         const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), REBUILDING_IN_PLACE];
+        if (volume.roots) {
+          await replaceHistoryMark(volume.roots, { volumeId: takeover.volumeId });
+          features.push(HISTORY_ROOT);
+        }
         await writeFormat(volume, { volumeId: takeover.volumeId, version: 3, features });
       }
       const old = await readOldStore(volume, CLEARING);
+      await assertSameRoots(volume);
+      if (((old ?? (await readOldStore(volume, CLEARED)))?.keepsHistory ?? false) !== keepsHistory)
+        throw new RebuildRefusedError(`A rebuild ${keepsHistory ? "with" : "without"} --from has begun there. Repeat that one.`);
       if (!old) return;
-      await setAside(volume, old.aside, ["format", DIRECTORY]);
+      await setAside(volume.roots?.tree ?? volume, old.aside, ["format", DIRECTORY]);
+      if (volume.roots && !keepsHistory) await setHistoryAside(volume.roots, old.aside);
       await volume.rename(volume.control(CLEARING), volume.control(CLEARED));
       await volume.syncDirectory(volume.control(DIRECTORY));
     });
@@ -137,13 +160,12 @@ export class Workplace implements AsyncDisposable {
 
   /** `claim` calls `lock`, and leaves a `format` that keeps replicas out. */
   private static async take(
-    directory: string,
-    kind: "auto" | VolumeKind,
+    site: Site,
     claim: (volume: Volume, lock: () => Promise<void>) => Promise<void>,
   ): Promise<Workplace> {
-    await makeTarget(directory).catch(refuseDirectory);
+    await makeTarget(site.directory).catch(refuseDirectory);
     // A failed flush also rejects its call, which ends the rebuild.
-    const volume = await PosixVolume.open(directory, kind, () => undefined);
+    const volume = await openRoots({ ...site, volumeRoot: site.directory });
     let lock: AsyncDisposable | undefined;
     try {
       await claim(volume, async () => {
@@ -151,8 +173,13 @@ export class Workplace implements AsyncDisposable {
         lock = await lockFile(volume.control(`${DIRECTORY}/lock`));
         if (!lock) throw new RebuildRefusedError("Another rebuild is at work there. Wait for it, or end it.");
       });
-      for (const name of (await volume.list(volume.control(DIRECTORY))) ?? [])
-        if (name.startsWith("draft.")) await removeTree(volume, `${DIRECTORY}/${name}`);
+      if (volume.roots) {
+        await closeToOthers(volume.roots.history);
+        await makeDirectories(volume.roots.history, [DIRECTORY]);
+      }
+      for (const directory of inEachRoot(volume, DIRECTORY))
+        for (const name of (await volume.list(volume.control(directory))) ?? [])
+          if (name.startsWith("draft.")) await removeTree(volume, `${directory}/${name}`);
       await makeDirectories(volume, await missingDirectories(volume, await formatOf(volume)));
       return new Workplace(volume, lock!);
     } catch (error) {
@@ -162,8 +189,12 @@ export class Workplace implements AsyncDisposable {
     }
   }
 
-  /** A name below `.safefile/` for a file that is not complete yet. */
+  /** A name for a file of the history that is not complete yet. */
   draft(): string {
+    return inHistory(this.volume, this.draftInTree());
+  }
+
+  private draftInTree(): string {
     return `${DIRECTORY}/draft.${++this.drafts}`;
   }
 
@@ -181,7 +212,7 @@ export class Workplace implements AsyncDisposable {
   /** What the note says must be durable. */
   async writeNote(note: Note): Promise<void> {
     const { volume } = this;
-    const draft = volume.control(this.draft());
+    const draft = volume.control(this.draftInTree());
     await volume.createWith(draft, JSON.stringify(note), true);
     await volume.rename(draft, volume.control(NOTE));
     for (const directory of [DIRECTORY, "."]) await volume.syncDirectory(volume.control(directory));
@@ -203,7 +234,7 @@ export class Workplace implements AsyncDisposable {
     // First, because NFS keeps an open file under a hidden name.
     await this.lock[Symbol.asyncDispose]();
     const format = await formatOf(volume).catch(() => undefined);
-    if (format && !isUnfinished(format)) await removeTree(volume, DIRECTORY).catch(() => undefined);
+    if (format && !isUnfinished(format)) for (const directory of inEachRoot(volume, DIRECTORY)) await removeTree(volume, directory).catch(() => undefined);
     await volume.close();
   }
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { type Cleanup, endWithParent } from "../../support/cleanup.js";
@@ -9,6 +10,7 @@ import { startRedis } from "../../support/redis.js";
 import { type ReplicaOptions, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
+import { eventually } from "../../monitoring/telemetry/eventually.js";
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
 const QUICK = { heartbeatMs: 200, leaseMs: 1_000 };
@@ -20,6 +22,12 @@ export async function server(...words: string[]): Promise<{ code: number; said: 
   endWithParent(child);
   const [out, errors, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "exit")]);
   return { code, said: out + errors };
+}
+
+/** Resolves when the history root has all that was acknowledged. */
+export async function packed(historyRoot: string): Promise<void> {
+  const nowMs = Date.now();
+  await eventually(() => assert(Number(readFileSync(`${historyRoot}/packed`, "utf8")) > nowMs));
 }
 
 /** A tree, its history root and a Redis. */

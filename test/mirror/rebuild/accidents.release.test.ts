@@ -16,6 +16,7 @@ import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
 import { findingsOf, mirrored } from "./origin.js";
+import { packed } from "../../history/root/site.js";
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
 const run = promisify(execFile);
@@ -27,11 +28,15 @@ interface Source {
   /** `outside` is an empty directory beside the share. */
   env(outside: string): Record<string, string>;
   /** Resolves when all that was acknowledged is there. */
-  settle(client: SafefileClient): Promise<void>;
+  settle(client: SafefileClient, outside: string): Promise<void>;
 }
 
 const SOURCES: Record<string, Source> = {
-  "only a mirror": { env: (outside) => ({ SAFEFILE_MIRROR_URL: `file://${outside}` }), settle: mirrored },
+  "only a mirror": { env: (outside) => ({ SAFEFILE_MIRROR_URL: `file://${outside}` }), settle: (client) => mirrored(client) },
+  "a history root": {
+    env: (outside) => ({ SAFEFILE_HISTORY_ROOT: outside, SAFEFILE_COMPACT_MS: "1000" }),
+    settle: (_client, outside) => packed(outside),
+  },
 };
 
 interface Accident {
@@ -97,13 +102,13 @@ for (const [column, source] of Object.entries(SOURCES))
       };
       const captured = () => eventually(async () => assert.match(await cli("--json", "schedules"), /succeeded/i));
       await client.write("share/a", Buffer.from("one"));
-      await source.settle(client);
+      await source.settle(client, outside);
       await shell('rsync -a "$1/" "$2"', volume, oldCopy);
       await client.write("share/a", Buffer.from("second"));
       fs.writeFileSync(`${volume}/share/private`, "secret", { mode: 0o600 });
       await cli("capture", "share", "--every", "1h");
       await captured();
-      await source.settle(client);
+      await source.settle(client, outside);
       const [tree, id] = [treeOf(`${volume}/share`), idOf()];
 
       await accident.strike(volume, oldCopy);
@@ -130,5 +135,5 @@ for (const [column, source] of Object.entries(SOURCES))
       assert.equal(await cli("cat", "share/a", "--revision", "1"), "one");
       assert.deepEqual(await findingsOf(client), []);
       await client.write("share/a", Buffer.from("three"));
-      await source.settle(client);
+      await source.settle(client, outside);
     });
