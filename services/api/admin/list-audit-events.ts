@@ -13,6 +13,7 @@ import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { SERVICES } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
+import { shownName } from "../../volume/history-root.js";
 
 /** How many entries one page searches, so that a rare match does not make a call take minutes. */
 const SEARCHED_MAX = 50_000;
@@ -56,7 +57,7 @@ export const listAuditEvents =
       if (event) events.push(event);
       last = recorded;
     }
-    const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => `.safefile/${name}`);
+    const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => shownName(catalog.volume, name));
     return { events, nextPageToken, damagedFiles, recording: trail !== undefined };
   };
 

@@ -23,7 +23,7 @@ import { marksOf } from "./marks.js";
 import type { PackChoice } from "./pack-choice.js";
 import { counted, type Report } from "./report.js";
 import type { TableSurvey } from "./table-survey.js";
-import { shownName } from "../../volume/history-root.js";
+import { withinRoot, shownName } from "../../volume/history-root.js";
 
 export interface Findings {
   readonly format: Format;
@@ -211,7 +211,7 @@ function mayLackPaths({ sound: [newest] }: ManifestSurvey, packs: PackChoice, is
   if (packs.missing.length + packs.locked.length + packs.unread.length > 0) return true;
   const namesOf = (all: Manifest["packs"]): string => `${all.map(({ name }) => name).sort()}`;
   // With exactly the packs of the mirror's state, its snapshots are as complete as after a rebuild.
-  const isMirrored = newest?.files.includes(fetchedManifestName(newest.name));
+  const isMirrored = newest?.files.map(withinRoot).includes(fetchedManifestName(newest.name));
   return isLost && !(newest && isMirrored && namesOf(newest.manifest.packs) === namesOf(packs.survey.listed));
 }
 

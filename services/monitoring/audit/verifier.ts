@@ -3,6 +3,7 @@ import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
 import { furthest } from "./retention.js";
 import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
+import { shownName } from "../../volume/history-root.js";
 
 const PROBLEMS_MAX = 100;
 /** How many anchors of one chain are compared from the seals of another one. The newest cover the older ones. */
@@ -108,7 +109,7 @@ class Verifier {
       this.signal.throwIfAborted();
       const contents = await readSegment(this.volume, segment);
       if (!contents) continue;
-      const file = `.safefile/${segment.name}`;
+      const file = shownName(this.volume, segment.name);
       for await (const frame of inSlices(contents.frames)) {
         const { sequence, payload } = frame;
         const [entry, sha256] = [decodeEntry(payload), hashOf(payload)];
