@@ -1,3 +1,4 @@
+import type { History } from "../history/history.js";
 import type { Archive } from "../history/store/archive.js";
 import type { JobsDependencies } from "../jobs/dependencies.js";
 import type { JobAction } from "../jobs/job-rights.js";
@@ -10,7 +11,9 @@ import type { Snapshot } from "../model/snapshot.js";
 import type { PastParts } from "../past/dependencies.js";
 import type { Outcomes } from "../read/query/outcomes.js";
 import type { Journals } from "../storage/journal/journals.js";
+import type { Store } from "../storage/objects/store.js";
 import type { Heads } from "../storage/protocol/heads.js";
+import type { Reserve } from "../volume/reserve.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";
@@ -26,12 +29,14 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Jo
   readonly archive: Archive;
   readonly journals: Journals;
   readonly heads: Heads;
+  readonly store: Store;
+  readonly reserve: Pick<Reserve, "growth">;
   readonly outcomes: Outcomes;
   /** Undefined without content rules. */
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
   /** A hold keeps retention from removing what a file or tree has held since a time, or holds in a snapshot. */
-  readonly history: {
+  readonly history: Pick<History, "compact" | "dropping" | "upgrade"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;
     captures(): Promise<readonly CapturedTree[]>;

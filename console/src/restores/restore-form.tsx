@@ -3,6 +3,7 @@ import { overlaps } from "#coverage";
 import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
 import { type Arguments, typedPath } from "../data/route.js";
+import { useSession } from "../data/session.js";
 import { PageHead } from "../parts/layout.js";
 import { Problem } from "../parts/status.js";
 import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useOffers } from "../past/point.js";
@@ -28,8 +29,10 @@ export function RestoreForm({ args }: { args: Arguments }) {
   const all = useOffers("");
   const offered = { ...all, data: all.data?.filter(({ tree }) => overlaps(tree, typedPath(path))) };
   const [keepTimes, setKeepTimes] = useState(true);
+  const [makeRoom, setMakeRoom] = useState(false);
   const [way, setWay] = useState("replace");
   const [target, setTarget] = useState("");
+  const mayMakeRoom = useSession().mayAdminister && way !== "copy";
   const action = useAction(async () => {
     const targetPath = way === "copy" ? typedPath(target) : "";
     // To the service, an empty target means "in place".
@@ -41,6 +44,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
       deleteExtra: way === "exact",
       targetPath,
       keepTimes,
+      makeRoom: makeRoom && mayMakeRoom,
     });
   });
   return (
@@ -80,6 +84,14 @@ export function RestoreForm({ args }: { args: Arguments }) {
           </label>
         )}
         <KeepTimes isOn={keepTimes} onChange={setKeepTimes} />
+        {mayMakeRoom && (
+          <label class="switch">
+            <input type="checkbox" checked={makeRoom} onChange={(event) => setMakeRoom(event.currentTarget.checked)} />
+            <span>
+              Make room <small>If space is short, drops for good what other programs wrote since then.</small>
+            </span>
+          </label>
+        )}
         <Problem error={action.error} />
         <button type="submit" class="primary" aria-busy={action.isBusy}>
           Preview
