@@ -6,6 +6,7 @@ import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
+import { runMoveHistory } from "./replica/move-history-command.js";
 import { runRecover } from "./replica/recover-command.js";
 import { failureOf, foreignFileOf, refusalOf } from "./replica/refusals.js";
 import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
@@ -14,7 +15,6 @@ import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
 import { asControlOwner } from "./volume/control-owner.js";
 import { pulse } from "./volume/pulse.js";
-import { runMoveHistory } from "./replica/move-history-command.js";
 
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
 const HUNG_MS = 1_000;
@@ -106,7 +106,10 @@ if (command === "rebuild" && others.length === 1) {
   exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
 }
 const flags = command === "repair" ? REPAIR_FLAGS : command === "move-history" ? ["--back"] : [];
-if (![undefined, "recover", "repair", "move-history"].includes(command) || others.some((each) => !flags.includes(each))) {
+if (
+  ![undefined, "recover", "repair", "move-history"].includes(command) ||
+  others.some((each) => !flags.includes(each))
+) {
   process.stderr.write(
     `There is no ${JSON.stringify(process.argv.slice(2).join(" "))}. Without an argument this serves a volume; \`recover\` recovers it after a power cut, and \`repair [${REPAIR_FLAGS.join("] [")}]\` makes again what it has lost.\n`,
   );

@@ -2,6 +2,7 @@ import { ignoreDamagedJob } from "../jobs/job-files.js";
 import type { JobStore } from "../jobs/job-store.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
+import { shownName } from "../volume/history-root.js";
 import type { CaptureEntry, CaptureRequest } from "./job.js";
 import type { Schedule } from "./schedule-store.js";
 
@@ -28,9 +29,10 @@ export class LostSchedules {
     const files = new ScheduleFiles(this.jobs.files.volume);
     for (const [name, { path, timeMs }] of known) {
       if (!present.has(name) && (await files.isLost(`${SCHEDULES}/${name}`, timeMs))) {
+        const file = shownName(this.jobs.files.volume, `${SCHEDULES}/${name}`);
         const message =
           `The schedule of ${path || "the volume"} is lost, so that tree is no longer captured: another program has ` +
-          `deleted .safefile/${SCHEDULES}/${name}. A mirror puts it back. Otherwise store it again with ` +
+          `deleted ${file}. A mirror puts it back. Otherwise store it again with ` +
           "`safefile capture PATH --every INTERVAL`.";
         incidents.open(`schedule ${name}`, { kind: "CAPTURE", path, message });
         continue;

@@ -9,6 +9,7 @@ import { excludesFor } from "../model/exclude.js";
 import { byBytes, isWithin } from "../model/path.js";
 import { pointsMaxOf } from "../model/restore-points.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
+import { shownName } from "../volume/history-root.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
 
 export const SCHEDULES_MAX = 100;
@@ -46,6 +47,11 @@ export const keyOf = (name: string, run: number): string => `${DIRECTORY}/${name
 /** The schedules on the volume, and which captures they have started. docs/internals/jobs.md lists their files. */
 export class ScheduleStore {
   constructor(private readonly jobs: JobStore<CaptureRequest, CaptureEntry>) {}
+
+  /** For messages. */
+  fileOf(name: string): string {
+    return shownName(this.jobs.files.volume, `captures/schedules/${name}`);
+  }
 
   /** Sorted by path. Where there is no schedule, this costs one listing. */
   async all(): Promise<StoredSchedule[]> {

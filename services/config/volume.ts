@@ -1,7 +1,7 @@
 /** The settings that say which volume a replica serves, and what it logs. */
 import { z } from "zod";
-import { toWholeNumber } from "./value.js";
 import { text } from "./fields.js";
+import { toWholeNumber } from "./value.js";
 
 export const volumeSettings = {
   volumeName: z

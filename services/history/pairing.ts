@@ -6,7 +6,15 @@ import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { shellWord } from "../model/shell-word.js";
 import { beatMs } from "../storage/journal/members.js";
-import { checkFormat, type Format, formatLeft, HISTORY_ROOT, isUnfinished, MOVING_HISTORY, wasServed } from "../storage/protocol/format.js";
+import {
+  checkFormat,
+  type Format,
+  formatLeft,
+  HISTORY_ROOT,
+  isUnfinished,
+  MOVING_HISTORY,
+  wasServed,
+} from "../storage/protocol/format.js";
 import { HISTORY_MARK, isMarkOf, readHistoryMark } from "../storage/protocol/history-mark.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
 import { historyBeatName } from "../storage/protocol/names.js";

@@ -3,12 +3,12 @@ import type { Fetched } from "../history/dependencies.js";
 import type { ListedPack } from "../history/manifest/manifest.js";
 import type { Packs } from "../history/packs/packs.js";
 import type { OperationId } from "../model/operation.js";
+import { inHistory } from "../volume/history-root.js";
 import { orFromReserve } from "../volume/spending.js";
 import { isSound, objectsOf } from "./files.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { fileOfObject, fileOfPack, type MirrorFile } from "./state.js";
 import { MirrorStoreError } from "./stores/store.js";
-import { inHistory } from "../volume/history-root.js";
 
 /** Puts damaged or missing files back from the mirror. Their digests come from the volume's manifest, so any mirror will do. */
 export class Fetching {
@@ -50,7 +50,9 @@ export class Fetching {
     const { volume } = this.packs;
     try {
       // If this replica dies here, the end of its incarnation removes the draft.
-      await orFromReserve(() => this.reader.fetch(file, volume, inHistory(volume, `fenced/${operation}.fetched`), { signal }));
+      await orFromReserve(() =>
+        this.reader.fetch(file, volume, inHistory(volume, `fenced/${operation}.fetched`), { signal }),
+      );
     } catch (error) {
       if (!isUnusable(error)) throw error;
       return false;

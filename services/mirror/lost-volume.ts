@@ -4,8 +4,10 @@
  */
 import type { Config } from "../config/config.js";
 import { rebuildCommand } from "../config/rebuild-command.js";
+import { assertNewTreeMayBegin } from "../history/pairing.js";
 import { shellWord } from "../model/shell-word.js";
 import { wasServed } from "../storage/protocol/format.js";
+import { openRoots } from "../volume/history-directory.js";
 import { hasControl } from "../volume/is-volume.js";
 import { CONTROL } from "../volume/root.js";
 import { unless, type Volume } from "../volume/volume.js";
@@ -14,8 +16,6 @@ import { MirrorReader } from "./reader.js";
 import { StoreRemains } from "./store-remains.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
-import { openRoots } from "../volume/history-directory.js";
-import { assertNewTreeMayBegin } from "../history/pairing.js";
 
 /** `openRoot` refuses such a directory, and says why. */
 const UNUSABLE = ["ENOENT", "ENOTDIR", "EACCES"];

@@ -8,13 +8,13 @@ import { isUnreadable } from "../integrity/verify/scope.js";
 import { ScheduleFiles, treeOf } from "../jobs/schedule-files.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";
+import { inHistory } from "../volume/history-root.js";
 import { succeeded } from "../volume/volume.js";
 import { Fetching } from "./fetching.js";
 import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
 import { fileOfPack, type MirrorFile, type State } from "./state.js";
-import { inHistory } from "../volume/history-root.js";
 
 export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 

@@ -6,6 +6,7 @@ import { openRedisLogin } from "../access/redis-login.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
 import { meaningOf, redisServer } from "../errors/index.js";
+import { openPaired } from "../history/pairing.js";
 import { Index } from "../index/redis/index.js";
 import { Peers } from "../index/redis/peers.js";
 import { Placement } from "../index/redis/placement.js";
@@ -28,7 +29,7 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { remakeDirectories } from "../storage/recovery/directories.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
-import { PosixVolume } from "../volume/posix.js";
+import type { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
@@ -45,7 +46,6 @@ import { type Served, serve } from "./serving.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
 import { StoreGuard } from "./store-guard.js";
-import { openPaired } from "../history/pairing.js";
 
 /** How much the times of files lag behind the clock of the same host. */
 const CLOCK_MS = 50;

@@ -3,10 +3,18 @@ import type { Config } from "../config/config.js";
 import { HISTORY, Manifests } from "../history/manifest/manifests.js";
 import { Witness } from "../history/manifest/witness.js";
 import { assertNotShared, assertUnused } from "../history/pairing.js";
+import { PACKED_TIME } from "../mirror/packed-time.js";
 import { sizeText } from "../mirror/rebuild/report.js";
 import { hasColdPaths } from "../old-formats/capabilities.js";
 import { beatMs } from "../storage/journal/members.js";
-import { checkFormat, type Format, HISTORY_ROOT, MOVING_HISTORY, parseFormat, writeFormat } from "../storage/protocol/format.js";
+import {
+  checkFormat,
+  type Format,
+  HISTORY_ROOT,
+  MOVING_HISTORY,
+  parseFormat,
+  writeFormat,
+} from "../storage/protocol/format.js";
 import { FOUND, makeFound } from "../storage/protocol/found.js";
 import { createHistoryMark, HISTORY_MARK, isMarkOf, readHistoryMark } from "../storage/protocol/history-mark.js";
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
@@ -17,7 +25,6 @@ import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../volume/store
 import { HistoryRootError, type Roots, succeeded, type Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
-import { PACKED_TIME } from "../mirror/packed-time.js";
 
 const LOCK = "move.lock";
 /** What `found/` has of the history. A repair looks for it beside the packs. */
@@ -104,7 +111,9 @@ export class HistoryMove {
     if (isBack) await assertNotShared(this.roots, config.heartbeatMs);
     const { manifest } = await new Manifests(present, () => assert.fail("a look changes no manifest")).current();
     if (!hasColdPaths(manifest))
-      throw new HistoryRootError("It needs format 3. Start a replica without historyRoot, and run `safefile capture`, which upgrades it.");
+      throw new HistoryRootError(
+        "It needs format 3. Start a replica without historyRoot, and run `safefile capture`, which upgrades it.",
+      );
     if (await target.stat(target.control(HISTORY)))
       throw new HistoryRootError("Its .safefile has a directory history, which does not count. Move that away first.");
     let sizeBytes = 0;

@@ -65,7 +65,9 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
 
 function inPlaceLines({ timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt): string[] {
   const lines = [
-    keepsHistory ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.` : `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
+    keepsHistory
+      ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.`
+      : `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
     `The volume has its old id${keepsHistory ? "" : ", its mirror"} and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
   ];
   const files =
@@ -103,9 +105,11 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
   const startMs = performance.now();
   try {
     const keys = await readPackKeys(config);
-    const rebuilt = await rebuild({ directory, volumeKind, historyRoot, keys, incarnationDeadMs }, request, report).finally(() =>
-      clearInterval(showing),
-    );
+    const rebuilt = await rebuild(
+      { directory, volumeKind, historyRoot, keys, incarnationDeadMs },
+      request,
+      report,
+    ).finally(() => clearInterval(showing));
     // The volume is whole by now, so a failure here must not advise another rebuild.
     const given = await giveControlAway(directory, historyRoot).catch((error: unknown) => causeOf(error).trim());
     if (typeof given === "number")

@@ -1,4 +1,5 @@
 import type { Config } from "../config/config.js";
+import { openPaired } from "../history/pairing.js";
 import { openFormat, wasServed } from "../storage/protocol/format.js";
 import { Closing } from "../storage/recovery/closing.js";
 import { remakeDirectories } from "../storage/recovery/directories.js";
@@ -10,7 +11,6 @@ import type { Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
 import { Visit } from "./visit.js";
-import { openPaired } from "../history/pairing.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;

@@ -3,6 +3,7 @@ import { rebuildCommand } from "../config/rebuild-command.js";
 import { Manifests, numberOf } from "../history/manifest/manifests.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { Packs } from "../history/packs/packs.js";
+import { assertNewTreeMayBegin, openPaired } from "../history/pairing.js";
 import { buildHeads } from "../history/writers/build.js";
 import { mendFormat } from "../integrity/repair/format-file.js";
 import { surveyManifests } from "../integrity/repair/manifest-survey.js";
@@ -20,6 +21,7 @@ import type { OperationId } from "../model/operation.js";
 import { formatAllows } from "../old-formats/capabilities.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { type Format, formatLeft, isUnfinished, wasServed } from "../storage/protocol/format.js";
+import { HISTORY_MARK, readHistoryMark, replaceHistoryMark } from "../storage/protocol/history-mark.js";
 import { makeDirectories, missingDirectories } from "../storage/recovery/directories.js";
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
 import { LostBatons } from "../storage/recovery/lost-batons.js";
@@ -31,8 +33,6 @@ import { fromReserve } from "../volume/spending.js";
 import { unless, type Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { Visit } from "./visit.js";
-import { assertNewTreeMayBegin, openPaired } from "../history/pairing.js";
-import { HISTORY_MARK, readHistoryMark, replaceHistoryMark } from "../storage/protocol/history-mark.js";
 
 export interface RepairOptions extends PackOptions {
   readonly dryRun: boolean;

@@ -1,16 +1,16 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { treeRebuildCommand, rebuildCommand } from "../config/rebuild-command.js";
+import { rebuildCommand, treeRebuildCommand } from "../config/rebuild-command.js";
 import { markOutdated } from "../mirror/lost-volume.js";
 import { repairAdvice, restoreCommand } from "../model/repair-advice.js";
 import { pause, within } from "../model/waiting.js";
 import { isOnDuty } from "../scheduler/duty.js";
 import { formatLeft } from "../storage/protocol/format.js";
 import { describeForeign } from "../volume/foreign-names.js";
+import { inEachRoot } from "../volume/history-root.js";
 import { closeMode } from "../volume/store-mode.js";
 import type { Served } from "./serving.js";
 import { isHistoryLost, isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
-import { inEachRoot } from "../volume/history-root.js";
 
 /** A volume that hangs must not keep a replica from ending. */
 const DIAGNOSIS_MS_MAX = 500;

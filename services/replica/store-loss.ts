@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { Manifests, numberOf } from "../history/manifest/manifests.js";
 import { ManifestLostError, Witness } from "../history/manifest/witness.js";
+import { StoreRemains } from "../mirror/store-remains.js";
 import { isMember } from "../storage/journal/members.js";
 import { formatLeft } from "../storage/protocol/format.js";
+import { readHistoryMark } from "../storage/protocol/history-mark.js";
 import { identityOf, isAlone } from "../storage/protocol/incarnation.js";
 import { closedName, stagingOf } from "../storage/protocol/names.js";
 import type { Engine } from "./engine.js";
-import { readHistoryMark } from "../storage/protocol/history-mark.js";
-import { StoreRemains } from "../mirror/store-remains.js";
 
 /** What another program may have done to the store, such that a replica cannot go on. */
 export const LOSSES = {

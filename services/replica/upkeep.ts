@@ -5,7 +5,9 @@ import { claimOf } from "../history/manifest/tree-claim.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { memory } from "../memory/budget.js";
 import { governorOf } from "../memory/governor.js";
+import { packUpToNow } from "../mirror/packed-time.js";
 import { isOperationId } from "../model/operation.js";
+import { isOnDuty } from "../scheduler/duty.js";
 import { BEHIND, type Chores } from "../scheduler/timetable.js";
 import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";
@@ -13,8 +15,6 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
-import { packUpToNow } from "../mirror/packed-time.js";
-import { isOnDuty } from "../scheduler/duty.js";
 import { LeftIncidents } from "./left-incidents.js";
 
 /** Stands for the owner of the changes that a replay could not bring back. */
@@ -75,9 +75,11 @@ export class Upkeep {
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => verifier.runIfDue(signal),
-      "packing for the history root": engine.volume.roots && (async (signal) => {
-        if (await isOnDuty({ ...engine, limits: this.config })) await packUpToNow(engine, signal);
-      }),
+      "packing for the history root":
+        engine.volume.roots &&
+        (async (signal) => {
+          if (await isOnDuty({ ...engine, limits: this.config })) await packUpToNow(engine, signal);
+        }),
       "the check of the mirror": mirror && (() => mirror.look()),
       "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.tend(signal)),
     } satisfies Partial<Chores>;

@@ -25,7 +25,9 @@ export const reopens = (mode: number, uid: number | undefined, wanted: number): 
 export function withoutListingErrors(steps: readonly Step[]): readonly Step[] {
   const closed = new Set(steps.flatMap(({ path, change }) => (change?.reopens ? path : [])));
   if (closed.size === 0) return steps;
-  return steps.map((step) => (step.error && closed.has(step.path) ? left({ ...step, error: undefined }, REOPENED) : step));
+  return steps.map((step) =>
+    step.error && closed.has(step.path) ? left({ ...step, error: undefined }, REOPENED) : step,
+  );
 }
 
 /**

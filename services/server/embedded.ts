@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import path from "node:path";
 import type { Config } from "../config/config.js";
 import { NamedFileError } from "../config/named-files.js";
+import { openPaired } from "../history/pairing.js";
 import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
@@ -14,7 +15,6 @@ import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 import { type Run, supervise } from "./supervisor.js";
-import { openPaired } from "../history/pairing.js";
 
 /** For how many heartbeats a replica is watched. */
 const BEATS = 2;
@@ -43,7 +43,8 @@ export async function serveEmbedded(
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state, notices).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
-    if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
+    if (error instanceof FormatError)
+      throw new StartError(`${error.message}. ${repairAdvice(volume, config.historyRoot)}`);
     if ([VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
       throw new StartError(error.message);
     if (codeOf(error) === undefined) throw error;

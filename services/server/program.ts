@@ -157,7 +157,11 @@ program
   .command("rebuild")
   .description("make a volume anew from its mirror or history root; after an interruption, the same command goes on")
   .argument("<DIR>", "an empty or missing directory; with --in-place, the volume's own", exact)
-  .option("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX; without it, --history and --in-place", exact)
+  .option(
+    "--from <URL>",
+    "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX; without it, --history and --in-place",
+    exact,
+  )
   .addOption(
     new Option(
       "--as-of <TIME>",

@@ -6,8 +6,8 @@ import { Spares } from "./spares.js";
 import { Spender } from "./spender.js";
 import { afterSpending, isSpending, withoutReserve } from "./spending.js";
 import { threadVolumes } from "./thread.js";
-import type { Room, Space, Volume } from "./volume.js";
 import { joinRoots } from "./two-roots.js";
+import type { Room, Space, Volume } from "./volume.js";
 
 const PRESSED = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 
@@ -90,9 +90,10 @@ export class Reserve {
 
   /** Tells how much more the reserve will take once the volume is nearly full, and has a pack of `packBytes`. */
   async growth(): Promise<(packBytes: number) => number> {
-    if (!this.parts) return () => 0;
-    const room = { ...(await this.parts.space.room()), freeBytes: 0 };
-    const heldBytes = await this.parts.spares.heldBytes();
+    const part = this.parts.find(({ hasPacks }) => hasPacks);
+    if (!part) return () => 0;
+    const room = { ...(await part.space.room()), freeBytes: 0 };
+    const heldBytes = await part.spares.heldBytes();
     const needed = this.neededBytes.emit();
     return (packBytes) => {
       const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, Math.max(packBytes, ...needed)));
@@ -102,10 +103,11 @@ export class Reserve {
 
   /** Whether the volume is full, or nearly so. */
   async isPressed(): Promise<boolean> {
-    return (await this.rooms()).some((room) =>
-      this.isShort ||
-      room.freeBytes < Math.min(this.stepBytes, this.journalStepBytes, PRESSED.freeBytes) ||
-      room.inodesFree < PRESSED.inodesFree
+    return (await this.rooms()).some(
+      (room) =>
+        this.isShort ||
+        room.freeBytes < Math.min(this.stepBytes, this.journalStepBytes, PRESSED.freeBytes) ||
+        room.inodesFree < PRESSED.inodesFree,
     );
   }
 

@@ -53,7 +53,8 @@ export class StoreCopy {
     await succeeded(fs.mkdir(target, 0o700), ["EEXIST"]);
     const entries = await fs.readdir(source, { withFileTypes: true });
     const files = new Set(entries.filter((each) => each.isFile()).map(({ name }) => name));
-    const others = new Set([...entries.map(({ name }) => name), ...(await fs.readdir(target))]).difference(files);
+    const others = new Set([...entries.map(({ name }) => name), ...(await fs.readdir(target))]);
+    for (const name of files) others.delete(name);
     const copy = (name: string) => this.run({ at: `${source}/${name}` }, { at: `${target}/${name}` });
     await eachOf(others, 1, copy);
     await eachOf(files, PARALLEL, copy);

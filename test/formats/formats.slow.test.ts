@@ -18,7 +18,10 @@ for (const name of ["1", "1-spread-staging", "2", "3", "3-exact-trees", "3-histo
       if (historyRoot) site.volume += "/tree";
       const format = () => readFile(path.join(site.volume, ".safefile/format"), "utf8");
       const before = await format();
-      const { client } = connect(site.cleanup, await startReplica({ ...site, config: { volumeKind, historyRoot, leaseMs: 1_000 } }));
+      const { client } = connect(
+        site.cleanup,
+        await startReplica({ ...site, config: { volumeKind, historyRoot, leaseMs: 1_000 } }),
+      );
       for (const [file, texts] of Object.entries(CONTENTS)) {
         await client.append(file, Buffer.from("more\n"));
         assert.equal(await readFile(path.join(site.volume, file), "utf8"), `${texts.at(-1) ?? ""}more\n`);

@@ -6,6 +6,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
+import { server } from "../history/root/site.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -15,7 +16,6 @@ import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
 import { CONTENTS, LOG } from "./contents.js";
 import { fillExactTrees } from "./exact-trees.js";
-import { server } from "../history/root/site.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
 const ELSEWHERE = `hostname fixture && cat /proc/sys/kernel/random/uuid > boot &&

@@ -3,6 +3,7 @@ import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
 import { GROUP_PLANTS } from "./groups.js";
+import { HISTORY_ROOT_PLANTS } from "./history-root.js";
 import { MAKE_ROOM_PLANTS } from "./make-room.js";
 import { MIRROR_PLANTS } from "./mirror.js";
 import { SCHEDULER_PLANTS } from "./scheduler.js";
@@ -10,7 +11,6 @@ import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
 import { WAITING_PLANTS } from "./waiting.js";
-import { HISTORY_ROOT_PLANTS } from "./history-root.js";
 
 export interface Plant extends Edit {
   readonly name: string;

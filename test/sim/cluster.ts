@@ -10,6 +10,7 @@ import { randomFrom } from "../storage/protocol/scheduler.js";
 import { BatonWatch } from "./baton-watch.js";
 import { FakeDisk, type Flavour, failure, type LiveChange } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
+import { HistoryDisk } from "./history-disk.js";
 import { textOf } from "./inode.js";
 import { Ledger } from "./ledger.js";
 import { DroppedError, type Meddling } from "./meddling.js";
@@ -18,7 +19,6 @@ import { PATHS } from "./paths.js";
 import { RedisServers } from "./redis-servers.js";
 import { Replica } from "./replica.js";
 import { Scheduler } from "./scheduler.js";
-import { HistoryDisk } from "./history-disk.js";
 
 const STEPS_MAX = 30_000;
 /** The share of the seeds in which replicas compact, retire batons and upgrade. Such a run is several times as long. */

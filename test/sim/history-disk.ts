@@ -23,7 +23,11 @@ export class HistoryDisk {
   join(tree: Volume, meddling: Meddling = UNDISTURBED): Volume {
     const isNetwork = this.kind === "network";
     const losesReply = (call: string): boolean =>
-      isNetwork && meddling !== UNDISTURBED && ["rename", "link"].includes(call) && !this.world.isCalm && this.world.chance(0.02);
+      isNetwork &&
+      meddling !== UNDISTURBED &&
+      ["rename", "link"].includes(call) &&
+      !this.world.isCalm &&
+      this.world.chance(0.02);
     const fake = new FakeVolume(this.disk, this.kind, tree.bootId, { ...meddling, losesReply }, "second:/");
     const history = isNetwork ? withoutStaleNames(fake) : fake;
     return joinRoots({ tree, history, historyPath: "second:", isOneFileSystem: false });

@@ -11,8 +11,8 @@ import { buildEngine, type Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
-import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
 import type { Volume } from "../../services/volume/volume.js";
+import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
 import type { Actor } from "./scheduler.js";
 
 const CHECKPOINT_CHANCE = 0.3;

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { CUTS_OF_TWO } from "./history-disk.js";
 import { HAPPENINGS } from "./mishaps.js";
 import { runSeed } from "./run.js";
-import { CUTS_OF_TWO } from "./history-disk.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);

@@ -69,7 +69,8 @@ export class Stage {
       await startRedis({ cleanup }),
       await startOtlpSink({ cleanup }),
     );
-    for (const each of [home, `${home}/mirror`, shares[0]!, stage.root(0), stage.historyRoot(0)]) await stage.makeDirectory(each);
+    for (const each of [home, `${home}/mirror`, shares[0]!, stage.root(0), stage.historyRoot(0)])
+      await stage.makeDirectory(each);
     await writeFile(stage.policyFile, POLICIES);
     return stage;
   }
@@ -122,7 +123,10 @@ export class Stage {
   }
 
   async startReplicas(): Promise<void> {
-    const configOf = (host: number) => ({ mirrorUrl: this.mirrorUrl, ...(this.cell.historyMounts && { historyRoot: this.historyRoot(host) }) });
+    const configOf = (host: number) => ({
+      mirrorUrl: this.mirrorUrl,
+      ...(this.cell.historyMounts && { historyRoot: this.historyRoot(host) }),
+    });
     // The check of completeness needs every span, however long the test takes to accept them.
     const patient = { OTEL_BSP_MAX_QUEUE_SIZE: "100000", OTEL_EXPORTER_OTLP_TIMEOUT: String(this.stepMsMax) };
     const env = { ...this.traces.env, ...patient, OTEL_BSP_SCHEDULE_DELAY: "500" };

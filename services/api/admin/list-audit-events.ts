@@ -5,6 +5,7 @@ import { isWithin } from "../../model/path.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
+import { shownName } from "../../volume/history-root.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
@@ -13,7 +14,6 @@ import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { SERVICES } from "../grpc/services.js";
 import { toAuditEvent } from "./audit-event.js";
-import { shownName } from "../../volume/history-root.js";
 
 /** How many entries one page searches, so that a rare match does not make a call take minutes. */
 const SEARCHED_MAX = 50_000;

@@ -6,6 +6,7 @@ import type { Operation } from "../../model/operation-request.js";
 import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
 import { isFinished } from "../../storage/protocol/baton.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import { inHistory } from "../../volume/history-root.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
@@ -20,7 +21,6 @@ import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
-import { inHistory } from "../../volume/history-root.js";
 
 /** The paths of one operation. Their writers wait for it. */
 const PATHS_MAX = 64;

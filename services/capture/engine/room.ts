@@ -1,8 +1,8 @@
 /** The room that captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
+import { historyOf } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
-import { historyOf } from "../../volume/history-root.js";
 
 /** A capture leaves this share of the volume to writers, up to a limit. */
 const LEFT_SHARE = 1 / 16;

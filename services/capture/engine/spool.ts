@@ -2,10 +2,10 @@ import { crc32c } from "@node-rs/crc32";
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { spend } from "../../model/spent-buffers.js";
 import { readHandle } from "../../storage/objects/store.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { assertRoom } from "./room.js";
-import { inHistory } from "../../volume/history-root.js";
 
 /** It writes to its file when so much waits in memory. */
 const HELD_BYTES_MAX = 2 * 1024 * 1024;

@@ -6,9 +6,9 @@ import { ownerOf } from "../../storage/objects/store.js";
 import { DoubtError, FOUND, linkFound } from "../../storage/protocol/found.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
+import { inHistory, shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { inHistory, shownName } from "../../volume/history-root.js";
 
 /**
  * Keeps for a person what is left of the lost records of a journal, and reports them. They lie after `at`, and before the

@@ -5,6 +5,7 @@ import { journalDirectory, segmentOf } from "../../storage/journal/position.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { DoubtError, keepFound } from "../../storage/protocol/found.js";
 import { namesIn, removeTree } from "../../storage/protocol/names.js";
+import { inEachRoot } from "../../volume/history-root.js";
 import { unlessFull } from "../../volume/spending.js";
 import { unless } from "../../volume/volume.js";
 import { TREES } from "../claims/workplace.js";
@@ -23,7 +24,6 @@ import { hasLostEnd } from "./lost-ends.js";
 import { Redundancy } from "./redundancy.js";
 import { keepUnrecorded } from "./remains.js";
 import { draftsUnderWay, isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
-import { inEachRoot } from "../../volume/history-root.js";
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
 
@@ -60,7 +60,8 @@ export class Sweep {
     await this.removeJournals(manifest, redundancy);
     await this.removeObjects(manifest, redundancy);
     this.before = manifest;
-    for (const fenced of inEachRoot(this.dependencies.volume, "fenced")) await this.remove(fenced, (each) => this.isOfClosed(each.split(".")[0]));
+    for (const fenced of inEachRoot(this.dependencies.volume, "fenced"))
+      await this.remove(fenced, (each) => this.isOfClosed(each.split(".")[0]));
     await this.remove(TREES, (each) => this.isDeadWorkplace(each));
     await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;

@@ -7,6 +7,7 @@ import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { threadVolumes } from "../../volume/thread.js";
 import type { Volume } from "../../volume/volume.js";
 import { Claims } from "../claims/claims.js";
 import { beginHistory } from "../manifest/first-manifest.js";
@@ -16,7 +17,6 @@ import { claimAt, isClaimed } from "../manifest/tree-claim.js";
 import type { Archive } from "../store/archive.js";
 import { endPause } from "./barrier.js";
 import { declineOffer, isOffered } from "./offer.js";
-import { threadVolumes } from "../../volume/thread.js";
 
 /** The longest that the upgrade holds changes back, also if its replica dies. */
 export const PAUSE_MS_MAX = 10_000;

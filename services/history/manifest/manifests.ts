@@ -3,6 +3,7 @@ import type { OperationId } from "../../model/operation.js";
 import { Serial } from "../../model/serial.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import { removeTree } from "../../storage/protocol/names.js";
+import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { readWhole } from "../../volume/stale-names.js";
@@ -11,7 +12,6 @@ import { treesFreed, withDue } from "./due.js";
 import { spoilsInstant } from "./keeping.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 import { ManifestLostError, Witness } from "./witness.js";
-import { inHistory } from "../../volume/history-root.js";
 
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
@@ -254,6 +254,7 @@ export class Manifests {
 
   private async sync(...directories: string[]): Promise<void> {
     const { volume } = this;
-    for (const each of directories) await volume.syncDirectory(volume.control(each === "." ? inHistory(volume, ".") : each));
+    for (const each of directories)
+      await volume.syncDirectory(volume.control(each === "." ? inHistory(volume, ".") : each));
   }
 }

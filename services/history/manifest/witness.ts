@@ -74,16 +74,16 @@ export class Witness {
 }
 
 async function raise(volume: Volume, epoch: number): Promise<void> {
-    const nameOf = (each: number) => volume.control(`witness.${each}`);
-    const [newest = 0, ...older] = await epochsIn(volume);
-    if (newest >= epoch) return;
-    const isMoved = newest > 0 && (await succeeded(volume.rename(nameOf(newest), nameOf(epoch)), ["ENOENT"]));
-    if (!isMoved) await succeeded(volume.createWith(nameOf(epoch), "", false), ["EEXIST"]);
-    for (const each of older) await succeeded(volume.unlink(nameOf(each)), ["ENOENT"]);
-  }
+  const nameOf = (each: number) => volume.control(`witness.${each}`);
+  const [newest = 0, ...older] = await epochsIn(volume);
+  if (newest >= epoch) return;
+  const isMoved = newest > 0 && (await succeeded(volume.rename(nameOf(newest), nameOf(epoch)), ["ENOENT"]));
+  if (!isMoved) await succeeded(volume.createWith(nameOf(epoch), "", false), ["EEXIST"]);
+  for (const each of older) await succeeded(volume.unlink(nameOf(each)), ["ENOENT"]);
+}
 
-  /** Highest first. There are several after two replicas have raised it at once. */
-  async function epochsIn(volume: Volume): Promise<number[]> {
-    const names = (await volume.list(volume.control("."))) ?? [];
-    return names.flatMap((name) => WITNESS.exec(name)?.slice(1).map(Number) ?? []).sort((left, right) => right - left);
+/** Highest first. There are several after two replicas have raised it at once. */
+async function epochsIn(volume: Volume): Promise<number[]> {
+  const names = (await volume.list(volume.control("."))) ?? [];
+  return names.flatMap((name) => WITNESS.exec(name)?.slice(1).map(Number) ?? []).sort((left, right) => right - left);
 }

@@ -1,6 +1,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
+import { historyOf } from "../../volume/history-root.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
 import { type Block, BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
@@ -19,7 +20,6 @@ import {
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
 import { asKey } from "./table.js";
 import { giveUp, inline } from "./work.js";
-import { historyOf } from "../../volume/history-root.js";
 
 /** A block up to this size is decompressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;

@@ -7,6 +7,7 @@ import { keyOf, type RevisionId } from "../../model/loan.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { isHistoryName, shownName } from "../../volume/history-root.js";
 import { unlessFull } from "../../volume/spending.js";
 import { unless } from "../../volume/volume.js";
 import type { Lapse } from "../compaction/forgetting.js";
@@ -22,7 +23,6 @@ import { copiesOf } from "./copies.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
-import { isHistoryName, shownName } from "../../volume/history-root.js";
 
 /** Enough to show where a moved tree came from. */
 const FORMER_PATHS_MAX = 10;
@@ -194,7 +194,9 @@ export class Purge {
       remaining: [...remaining.values()].sort(
         (left, right) => byText(left.path, right.path) || left.revision - right.revision,
       ),
-      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])].map((name) => this.dependencies.volume.roots && isHistoryName(name) ? shownName(this.dependencies.volume, name) : name),
+      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])].map((name) =>
+        this.dependencies.volume.roots && isHistoryName(name) ? shownName(this.dependencies.volume, name) : name,
+      ),
       warnings,
       formerPaths: await this.formerPathsOf(named),
     };

@@ -4,6 +4,7 @@ import { segmentName, segmentOf } from "../../storage/journal/position.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
+import { inEachRoot, shownName } from "../../volume/history-root.js";
 import { recordsIn } from "../compaction/redundancy.js";
 import { isErasedDraft } from "../compaction/rewrite-draft.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -12,12 +13,12 @@ import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";
 import type { Named } from "./selection.js";
-import { inEachRoot, shownName } from "../../volume/history-root.js";
 
 /** The names that hold what nothing reads any more, and only a person may remove. */
 export async function keptForPeople({ volume }: HistoryDependencies, manifest: Manifest): Promise<string[]> {
   const names: string[] = [];
-  for (const found of inEachRoot(volume, "found")) if ((await volume.list(volume.control(found)))?.length) names.push(found);
+  for (const found of inEachRoot(volume, "found"))
+    if ((await volume.list(volume.control(found)))?.length) names.push(found);
   for (const name of manifest.keptForRepair) if (await volume.stat(volume.control(name))) names.push(name);
   return names;
 }

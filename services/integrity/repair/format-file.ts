@@ -2,19 +2,21 @@
 import { ulid } from "ulid";
 import type { State } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
-import { HISTORY_ROOT,
+import {
   checkFormat,
   EXACT_TREES,
   FEATURES,
   type Format,
   FormatDamagedError,
   FormatError,
+  HISTORY_ROOT,
   SPREAD_STAGING,
   UPGRADED,
   VERSION,
   writeFormat,
 } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
+import { readHistoryMark } from "../../storage/protocol/history-mark.js";
 import { identityOf } from "../../storage/protocol/incarnation.js";
 import type { Volume } from "../../volume/volume.js";
 import { batonLayouts } from "./baton-survey.js";
@@ -22,7 +24,6 @@ import { listed, readAll } from "./files.js";
 import type { ManifestSurvey } from "./manifest-survey.js";
 import { packFiles } from "./pack-files.js";
 import { RepairRefusedError, type Report } from "./report.js";
-import { readHistoryMark } from "../../storage/protocol/history-mark.js";
 
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 

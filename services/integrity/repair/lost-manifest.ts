@@ -12,6 +12,7 @@ import { EXACT_TREES, type Format } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
+import { shownName, withinRoot } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import type { Volume } from "../../volume/volume.js";
 import { batonLayouts } from "./baton-survey.js";
@@ -23,7 +24,6 @@ import { marksOf } from "./marks.js";
 import type { PackChoice } from "./pack-choice.js";
 import { counted, type Report } from "./report.js";
 import type { TableSurvey } from "./table-survey.js";
-import { withinRoot, shownName } from "../../volume/history-root.js";
 
 export interface Findings {
   readonly format: Format;
@@ -95,7 +95,8 @@ export class ManifestRepair {
       });
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
-    for (const { file } of locked) await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
+    for (const { file } of locked)
+      await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
   }
 
   /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */

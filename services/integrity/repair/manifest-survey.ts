@@ -3,10 +3,10 @@ import { leastOf } from "../../history/manifest/evidence.js";
 import { decodeManifest } from "../../history/manifest/manifest.js";
 import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/manifest/manifests.js";
 import { FOUND } from "../../storage/protocol/found.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed, readAll } from "./files.js";
 import { RepairRefusedError } from "./report.js";
-import { inHistory } from "../../volume/history-root.js";
 
 const MANIFEST = /(?:^|history\.manifests\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+)(?:\.copy)?$/;
 

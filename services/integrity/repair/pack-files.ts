@@ -2,10 +2,10 @@ import { numberOf } from "../../history/manifest/manifests.js";
 import { HEADER_BYTES, keyIdOf, volumeIdOf } from "../../history/packs/envelope.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { FOUND } from "../../storage/protocol/found.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { isUnreadable } from "../verify/scope.js";
 import { listed } from "./files.js";
-import { inHistory } from "../../volume/history-root.js";
 
 const PACK = /(?:^|history\.packs\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+(?:\.[0-9]+\.[0-9]+)?)$/;
 

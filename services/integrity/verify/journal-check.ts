@@ -6,6 +6,7 @@ import { RevisionRemovedError } from "../../read/query/removed.js";
 import { segmentName } from "../../storage/journal/position.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded, unless } from "../../volume/volume.js";
 import { type ContentReader, IntactCopies } from "./copies.js";
@@ -13,7 +14,6 @@ import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
 import type { VerifyContext } from "./loan-check.js";
 import { bytesOf, GONE, isUnreadable, matches } from "./scope.js";
-import { inHistory } from "../../volume/history-root.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;

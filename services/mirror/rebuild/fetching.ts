@@ -6,6 +6,7 @@ import { eachOf } from "../../model/each.js";
 import { ancestorsOf, baseNameOf, type FilePath } from "../../model/path.js";
 import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
+import { historyOf } from "../../volume/history-root.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { isForeignObject, type MirrorReader } from "../reader.js";
@@ -16,7 +17,6 @@ import { makeHeads } from "./new-heads.js";
 import { type Progress, type RebuildReport, sizeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 import type { Workplace } from "./workplace.js";
-import { historyOf } from "../../volume/history-root.js";
 
 /** One connection to an object store is slow, and a few keep a disk busy. */
 const PARALLEL = 8;

@@ -55,7 +55,9 @@ export async function inspectTree(volume: Volume, keys: readonly PackKey[], watc
   if (other) throw new RebuildRefusedError(`A replica (${other}) serves it. Stop all replicas first.`);
   const format = await formatLeft(volume);
   if (format && !isMarkOf(await readHistoryMark(roots), format.volumeId))
-    throw new RebuildRefusedError(`It holds the volume ${format.volumeId}, whose history is not in ${roots.historyPath}.`);
+    throw new RebuildRefusedError(
+      `It holds the volume ${format.volumeId}, whose history is not in ${roots.historyPath}.`,
+    );
   const isOutside = format?.features.includes(HISTORY_ROOT);
   if (format && !(await (isOutside ? new Witness(volume).isTreeOutdated() : isFromBeforeMove(roots))))
     throw new RebuildRefusedError(

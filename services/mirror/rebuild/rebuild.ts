@@ -10,6 +10,8 @@ import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
 import { Filler } from "../../volume/fill/filler.js";
+import { openHistoryRoot } from "../../volume/history-directory.js";
+import { inEachRoot, shownName } from "../../volume/history-root.js";
 import { PastBucket } from "../past-bucket.js";
 import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
@@ -19,6 +21,7 @@ import { type Choice, chooseState } from "./choice.js";
 import { Fetching } from "./fetching.js";
 import { firstManifest, installManifest } from "./first-manifest.js";
 import { assertReplaceable, continueVolume, endOf, lostChangesOf } from "./in-place.js";
+import { continueHistory, idOfHistory, inspectTree } from "./kept-history.js";
 import { LiveTree, type Written } from "./live-tree.js";
 import { hasEntryIn, type Plan, planOf, type Selection } from "./plan.js";
 import { type RebuildReport, timeText } from "./report.js";
@@ -30,11 +33,8 @@ import {
   timeAskedFor,
   treeAskedFor,
 } from "./request.js";
-import { type Site, type Note, type Takeover, Workplace } from "./workplace.js";
+import { type Note, type Site, type Takeover, Workplace } from "./workplace.js";
 import { WrittenPacks } from "./written-packs.js";
-import { inEachRoot, shownName } from "../../volume/history-root.js";
-import { openHistoryRoot } from "../../volume/history-directory.js";
-import { continueHistory, idOfHistory, inspectTree } from "./kept-history.js";
 
 export interface RebuildSettings extends Site {
   readonly keys: readonly PackKey[];
@@ -69,7 +69,14 @@ export async function rebuild(settings: RebuildSettings, request: RebuildRequest
   try {
     const asOfMs = timeAskedFor(request, Date.now());
     const source = asOfMs === undefined ? store : await sourceAt(store, asOfMs, report);
-    return await new FromMirror(settings, request, asOfMs, new MirrorReader(source, settings.keys), store, report).run();
+    return await new FromMirror(
+      settings,
+      request,
+      asOfMs,
+      new MirrorReader(source, settings.keys),
+      store,
+      report,
+    ).run();
   } finally {
     store.close();
   }
@@ -108,8 +115,11 @@ class Rebuild {
   protected async tellOfOldStore(workplace: Workplace): Promise<void> {
     const { volume } = workplace;
     const old = await workplace.oldStore();
-    for (const aside of old ? inEachRoot(volume, old.aside) : []) if (await volume.stat(volume.control(aside)))
-      this.report.say(`What was left of the old store is in ${shownName(volume, aside)}. Delete it when all is back.`);
+    for (const aside of old ? inEachRoot(volume, old.aside) : [])
+      if (await volume.stat(volume.control(aside)))
+        this.report.say(
+          `What was left of the old store is in ${shownName(volume, aside)}. Delete it when all is back.`,
+        );
     for (const loss of old?.losses ?? []) this.report.lose(loss);
   }
 

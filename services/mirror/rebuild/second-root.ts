@@ -2,12 +2,12 @@
 import { assertNotShared } from "../../history/pairing.js";
 import { formatLeft, HISTORY_ROOT } from "../../storage/protocol/format.js";
 import { isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
+import { removeTree } from "../../storage/protocol/names.js";
 import { HISTORY_NAMES } from "../../volume/history-root.js";
 import type { Roots, Volume } from "../../volume/volume.js";
 import { PACKED_TIME } from "../packed-time.js";
 import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
-import { removeTree } from "../../storage/protocol/names.js";
 
 /** The default of the setting. The printed command of a rebuild runs without the replicas' settings. */
 const HEARTBEAT_MS = 2_000;
@@ -17,7 +17,9 @@ export async function assertMayTake(volume: Volume, volumeId: string): Promise<v
   const { roots } = volume;
   if (!roots) {
     if (!(await formatLeft(volume))?.features.includes(HISTORY_ROOT)) return;
-    throw new RebuildRefusedError("It has a history root. Name that with --history, or an empty directory if it is lost.");
+    throw new RebuildRefusedError(
+      "It has a history root. Name that with --history, or an empty directory if it is lost.",
+    );
   }
   const mark = await readHistoryMark(roots);
   if (mark && !isMarkOf(mark, volumeId))
@@ -32,13 +34,20 @@ export async function assertSameRoots(volume: Volume): Promise<void> {
   if (!format) return;
   const isOutside = format.features.includes(HISTORY_ROOT);
   if (roots ? isOutside && isMarkOf(await readHistoryMark(roots), format.volumeId) : !isOutside) return;
-  throw new RebuildRefusedError("A rebuild with another --history has begun there. Check the mounts, and repeat that one.");
+  throw new RebuildRefusedError(
+    "A rebuild with another --history has begun there. Check the mounts, and repeat that one.",
+  );
 }
 
 /** Moves only names of the store: the directory may be the top of a file system, or a wrong argument. */
 export async function setHistoryAside({ history }: Roots, aside: string): Promise<void> {
-  const isOwn = (name: string): boolean => HISTORY_NAMES.has(name) || name === PACKED_TIME || name.startsWith("witness.");
+  const isOwn = (name: string): boolean =>
+    HISTORY_NAMES.has(name) || name === PACKED_TIME || name.startsWith("witness.");
   const names = (await history.list(history.control("."))) ?? [];
-  await setAside(history, aside, names.filter((name) => !isOwn(name)));
+  await setAside(
+    history,
+    aside,
+    names.filter((name) => !isOwn(name)),
+  );
   for (const name of (await history.list(history.control("fenced"))) ?? []) await removeTree(history, `fenced/${name}`);
 }

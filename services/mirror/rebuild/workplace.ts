@@ -1,12 +1,14 @@
 import { ulid } from "ulid";
 import { z } from "zod";
 import type { Manifest } from "../../history/manifest/manifest.js";
+import { assertUnused } from "../../history/pairing.js";
 import { allows } from "../../old-formats/capabilities.js";
-import { HISTORY_ROOT,
+import {
   checkFormat,
   createFormat,
   EXACT_TREES,
   formatLeft,
+  HISTORY_ROOT,
   isUnfinished,
   parseFormat,
   REBUILDING,
@@ -16,21 +18,20 @@ import { HISTORY_ROOT,
   writeFormat,
 } from "../../storage/protocol/format.js";
 import { FOUND } from "../../storage/protocol/found.js";
+import { replaceHistoryMark } from "../../storage/protocol/history-mark.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { makeDirectories, missingDirectories } from "../../storage/recovery/directories.js";
 import { lockFile, makeTarget, namesInTarget } from "../../volume/fill/target.js";
+import { openRoots } from "../../volume/history-directory.js";
+import { inEachRoot, inHistory } from "../../volume/history-root.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { PosixVolume } from "../../volume/posix.js";
 import { CONTROL } from "../../volume/root.js";
 import { readWhole } from "../../volume/stale-names.js";
+import { closeToOthers } from "../../volume/store-copy.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { setAside } from "./in-place.js";
 import { RebuildRefusedError } from "./request.js";
-import { inEachRoot, inHistory } from "../../volume/history-root.js";
-import { openRoots } from "../../volume/history-directory.js";
-import { closeToOthers } from "../../volume/store-copy.js";
-import { assertUnused } from "../../history/pairing.js";
-import { replaceHistoryMark } from "../../storage/protocol/history-mark.js";
 import { assertMayTake, assertSameRoots, setHistoryAside } from "./second-root.js";
 
 const DIRECTORY = "rebuild";
@@ -149,7 +150,9 @@ export class Workplace implements AsyncDisposable {
       const old = await readOldStore(volume, CLEARING);
       await assertSameRoots(volume);
       if (((old ?? (await readOldStore(volume, CLEARED)))?.keepsHistory ?? false) !== keepsHistory)
-        throw new RebuildRefusedError(`A rebuild ${keepsHistory ? "with" : "without"} --from has begun there. Repeat that one.`);
+        throw new RebuildRefusedError(
+          `A rebuild ${keepsHistory ? "with" : "without"} --from has begun there. Repeat that one.`,
+        );
       if (!old) return;
       await setAside(volume.roots?.tree ?? volume, old.aside, ["format", DIRECTORY]);
       if (volume.roots && !keepsHistory) await setHistoryAside(volume.roots, old.aside);
@@ -234,7 +237,8 @@ export class Workplace implements AsyncDisposable {
     // First, because NFS keeps an open file under a hidden name.
     await this.lock[Symbol.asyncDispose]();
     const format = await formatOf(volume).catch(() => undefined);
-    if (format && !isUnfinished(format)) for (const directory of inEachRoot(volume, DIRECTORY)) await removeTree(volume, directory).catch(() => undefined);
+    if (format && !isUnfinished(format))
+      for (const directory of inEachRoot(volume, DIRECTORY)) await removeTree(volume, directory).catch(() => undefined);
     await volume.close();
   }
 }

@@ -7,6 +7,7 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { closedName, removeTree } from "../../storage/protocol/names.js";
+import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded } from "../../volume/volume.js";
 import type { Catalog, Chain } from "./catalog.js";
@@ -14,7 +15,6 @@ import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
 import { pathsOf } from "./changes.js";
 import { type CallEntry, type Coverage, decodeEntry, hashOf, recoveredChainOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, readSegment } from "./segment.js";
-import { inHistory } from "../../volume/history-root.js";
 
 /** The journal does not name the RPC. These are the usual ones for each kind of change. */
 const METHODS: Readonly<Record<ChangeKind, string>> = {

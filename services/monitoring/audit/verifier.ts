@@ -1,9 +1,9 @@
 import { inSlices } from "../../model/event-loop.js";
+import { shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
 import { furthest } from "./retention.js";
 import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
-import { shownName } from "../../volume/history-root.js";
 
 const PROBLEMS_MAX = 100;
 /** How many anchors of one chain are compared from the seals of another one. The newest cover the older ones. */

@@ -144,7 +144,9 @@ function historyWarnings({ layout, volume, mirrorDirectory }: Plan, history: str
   const found: string[] = [];
   for (const [what, other] of Object.entries({ volume, mirror: mirrorDirectory }))
     if (other !== undefined && statSync(other).dev === statSync(history).dev)
-      found.push(`The history is on the file system of the ${what}, so one broken disk takes both. Is a mount missing?`);
+      found.push(
+        `The history is on the file system of the ${what}, so one broken disk takes both. Is a mount missing?`,
+      );
   const move = `safefile-server move-history --config ${shellWord(layout.at("settings"))}`;
   if (existsSync(path.join(volume, ".safefile/history")))
     found.push(`The volume has its history in .safefile. Before you start the replicas, run \`${move}\`.`);

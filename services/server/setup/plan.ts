@@ -56,7 +56,9 @@ export function planOf(directory: string, flags: InitFlags): Plan {
   if (problem) throw new StartError(`--mirror ${problem}.`);
   const mirror = flags.mirror === undefined ? undefined : parseMirrorUrl(flags.mirror);
   const mirrorDirectory = mirror?.kind === "directory" ? mirror.directory : undefined;
-  checkApart(Object.entries({ DIR: layout.directory, "--data": volume, "--history": history, "--mirror": mirrorDirectory }));
+  checkApart(
+    Object.entries({ DIR: layout.directory, "--data": volume, "--history": history, "--mirror": mirrorDirectory }),
+  );
   const replicas = replicasOf(flags);
   const { host, port } = hostAndPortOf(replicas[0]!.listen);
   const listening = WILDCARDS.includes(host) ? [] : [host];

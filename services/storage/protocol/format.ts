@@ -2,9 +2,9 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import { renameOnce } from "../../volume/repeats.js";
 import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
+import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { Layout } from "./staging.js";
-import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 
 /** `.safefile/format`: what the volume is, and which version of this software may write to it. */
 const Format = z.strictObject({

@@ -1,6 +1,6 @@
 import { ulid } from "ulid";
-import { succeeded, type Volume } from "../../volume/volume.js";
 import { inRootOf, withinRoot } from "../../volume/history-root.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
 
 /** Files that may be the only copy of something. The service never removes them (I19). */
 export const FOUND = "found";

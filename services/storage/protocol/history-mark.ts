@@ -30,7 +30,8 @@ export async function readHistoryMark({ history }: Pick<Roots, "history">): Prom
 /** Marks the history root durably, unless it has a mark. Returns the id that counts: the first of several creators wins. */
 export async function createHistoryMark(roots: Roots, volumeId: string): Promise<string> {
   await place(roots, { volumeId }, async (...names) => {
-    if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"])) return;
+    if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"]))
+      return;
     throw new HistoryRootError(`The file system of ${roots.historyPath} has no hard links. Choose another one.`);
   });
   const mark = await readHistoryMark(roots);

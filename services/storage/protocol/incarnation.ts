@@ -95,7 +95,13 @@ export class Incarnation {
 
   /** False if the directory of `name` is gone. */
   private async identify(name: Name): Promise<boolean> {
-    const identity = JSON.stringify({ ...this.host.identity, format: VERSION, features: FEATURES, followsIndex: true, ...(this.volume.roots && { hasHistoryRoot: true }) });
+    const identity = JSON.stringify({
+      ...this.host.identity,
+      format: VERSION,
+      features: FEATURES,
+      followsIndex: true,
+      ...(this.volume.roots && { hasHistoryRoot: true }),
+    });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
     } catch (error) {

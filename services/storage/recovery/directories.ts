@@ -1,9 +1,9 @@
 import { isRefusal } from "../../errors/index.js";
 import { formatAllows } from "../../old-formats/capabilities.js";
+import { inHistory } from "../../volume/history-root.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";
-import { inHistory } from "../../volume/history-root.js";
 
 /** The directories that the volume should have, and lacks. Tools that drop empty directories leave it so. */
 export async function missingDirectories(volume: Volume, format: Format): Promise<string[]> {

@@ -6,7 +6,8 @@ import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
 import { server, siteOf } from "./site.js";
 
-const wipe = (directory: string): unknown => execFileSync("sh", ["-c", 'find "$0" -mindepth 1 -delete; true', directory]);
+const wipe = (directory: string): unknown =>
+  execFileSync("sh", ["-c", 'find "$0" -mindepth 1 -delete; true', directory]);
 
 /** Runs the command that a refused start names. */
 async function follow(start: Promise<unknown>) {
@@ -15,7 +16,9 @@ async function follow(start: Promise<unknown>) {
   return await server(...words.split(" "));
 }
 
-test("I22: after the loss of the tree, its history root or both, the start names the way back", { timeout: 300_000 }, async (t) => {
+test("I22: after the loss of the tree, its history root or both, the start names the way back", {
+  timeout: 300_000,
+}, async (t) => {
   const cleanup = Cleanup.of(t);
   const site = await siteOf(cleanup);
   const { volume, historyRoot } = site;

@@ -39,7 +39,8 @@ for (const victim of ["tree", "history", "tree and history"])
     const work = Promise.all(writers);
     work.catch(() => done.abort());
     for (let round = 0; round < CUTS && !done.signal.aborted; round++) {
-      for (const goal = ledger.committed + WRITES_MIN; ledger.committed < goal && !done.signal.aborted; ) await sleep(10);
+      for (const goal = ledger.committed + WRITES_MIN; ledger.committed < goal && !done.signal.aborted; )
+        await sleep(10);
       await sleep(Math.random() * 600);
       // Both disks are copied as the same instant has left them.
       await cluster.running[0]!.replica.kill();

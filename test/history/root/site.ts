@@ -4,13 +4,13 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { type Cleanup, endWithParent } from "../../support/cleanup.js";
 import { safefile } from "../../support/cli.js";
 import { startRedis } from "../../support/redis.js";
 import { type ReplicaOptions, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
-import { eventually } from "../../monitoring/telemetry/eventually.js";
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
 const QUICK = { heartbeatMs: 200, leaseMs: 1_000 };

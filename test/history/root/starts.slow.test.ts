@@ -31,7 +31,10 @@ test("I19: a replica serves a tree only with its own history root", async (t) =>
 
   await t.test("the history lies there, closed to others, and the report has its space", async () => {
     await run("prune");
-    assert.deepEqual([...new Set(fs.readdirSync(`${volume}/.safefile`)).intersection(HISTORY_NAMES)], []);
+    assert.deepEqual(
+      fs.readdirSync(`${volume}/.safefile`).filter((name) => HISTORY_NAMES.has(name)),
+      [],
+    );
     assert.notDeepEqual(fs.readdirSync(`${historyRoot}/history/packs`), []);
     assert.equal(fs.statSync(historyRoot).mode & 0o777, 0o700);
     assert.match(await run("report"), /its disk has .* free/);

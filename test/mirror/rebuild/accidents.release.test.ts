@@ -7,6 +7,7 @@ import test from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { SafefileClient } from "@safefile/client";
+import { packed } from "../../history/root/site.js";
 import { eventually } from "../../monitoring/telemetry/eventually.js";
 import { startReceiver } from "../../monitoring/telemetry/receiver.js";
 import { Cleanup } from "../../support/cleanup.js";
@@ -16,7 +17,6 @@ import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
 import { findingsOf, mirrored } from "./origin.js";
-import { packed } from "../../history/root/site.js";
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
 const run = promisify(execFile);
@@ -32,7 +32,10 @@ interface Source {
 }
 
 const SOURCES: Record<string, Source> = {
-  "only a mirror": { env: (outside) => ({ SAFEFILE_MIRROR_URL: `file://${outside}` }), settle: (client) => mirrored(client) },
+  "only a mirror": {
+    env: (outside) => ({ SAFEFILE_MIRROR_URL: `file://${outside}` }),
+    settle: (client) => mirrored(client),
+  },
   "a history root": {
     env: (outside) => ({ SAFEFILE_HISTORY_ROOT: outside, SAFEFILE_COMPACT_MS: "1000" }),
     settle: (_client, outside) => packed(outside),

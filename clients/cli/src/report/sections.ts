@@ -71,7 +71,14 @@ export function stateLines(report: GetReportResponse): string[] {
   const outages = (report.availability?.outages ?? []).map((outage) => ["OUTAGE", outageText(outage)]);
   const name = shownName(volume?.volume ?? "");
   return table(
-    [["Volume", `${name}: ${space}`], ["History", history + historySpace], ...servers, ["Now", now], ...outages, ...warnings],
+    [
+      ["Volume", `${name}: ${space}`],
+      ["History", history + historySpace],
+      ...servers,
+      ["Now", now],
+      ...outages,
+      ...warnings,
+    ],
     2,
   );
 }

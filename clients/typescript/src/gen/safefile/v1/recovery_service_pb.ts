@@ -2264,6 +2264,7 @@ export type PurgeRevisionsResponse = Message<"safefile.v1.PurgeRevisionsResponse
 
   /**
    * Names below `.safefile/` that may hold the content and that a purge cannot change, such as `found`. At most 100.
+   * A name in a history root is an absolute path.
    *
    * @generated from field: repeated string unreached = 7;
    */
