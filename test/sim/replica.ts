@@ -80,8 +80,9 @@ export class Replica {
   private async serve(): Promise<void> {
     const { volume, redis, redisMeddling, config, identity, isProvenDead, leave, warn } = this.ground;
     if (this.ground.isOld) {
-      const createWith = volume.createWith.bind(volume);
-      volume.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
+      const tree = volume.roots?.tree ?? volume;
+      const createWith = tree.createWith.bind(tree);
+      tree.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
     }
     const { volumeId } = await openFormat(volume);
     const urls = [...redis.keys()];

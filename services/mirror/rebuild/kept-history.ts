@@ -29,7 +29,7 @@ import type { Volume } from "../../volume/volume.js";
 import { readPackedMs } from "../packed-time.js";
 import { StoreRemains } from "../store-remains.js";
 import { firstManifest, installManifest, markClosed } from "./first-manifest.js";
-import { many, timeText } from "./report.js";
+import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
 const NAMED_MAX = 100;
@@ -96,7 +96,7 @@ async function wholeUntilMs(volume: Volume, { journals }: Manifest): Promise<num
 }
 
 /** Ends all that the replicas of the lost tree had begun in the history root. It can be repeated. */
-export async function continueHistory(volume: Volume): Promise<{ timeMs: number; schedules: number }> {
+export async function continueHistory(volume: Volume, report: RebuildReport): Promise<{ timeMs: number; schedules: number }> {
   const { manifest } = (await new StoreRemains(volume).manifest()) ?? assert.fail("the manifest was read before");
   const timeMs = await wholeUntilMs(volume, manifest);
   await markClosed(volume, (await chainsOn(volume)).map(incarnationOfChain));
@@ -104,12 +104,15 @@ export async function continueHistory(volume: Volume): Promise<{ timeMs: number;
     const words = (await list(volume, directory)).flatMap((name) => name.split("."));
     await markClosed(volume, new Set(words.filter(isIncarnationId)));
   }
+  let kept = 0;
   // Such an object may be the only copy of a lost change, and a sweep would take it for garbage (I19).
   for (const shard of await list(volume, "objects"))
     for (const object of await list(volume, `objects/${shard}`)) {
       const operation = ownerOf(object)?.operation;
-      if (operation && packsOf(manifest, operation).length === 0) await keepFound(volume, `objects/${shard}/${object}`);
+      if (!operation || packsOf(manifest, operation).length > 0) continue;
+      if (await keepFound(volume, `objects/${shard}/${object}`)) kept += 1;
     }
+  if (kept > 0) report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
   for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
   const { keptForRepair, forgottenPacks } = manifest;
   // A later capture may have had some of its revisions in a journal.

@@ -172,7 +172,7 @@ class FromHistoryRoot extends Rebuild {
     report.say(`Rebuilding from the history in ${historyRoot}.`);
     await this.tellOfOldStore(workplace);
     const note = (await workplace.readNote()) ?? {
-      ...(await continueHistory(volume)),
+      ...(await continueHistory(volume, report)),
       options: "",
       losses: [],
       written: {},
