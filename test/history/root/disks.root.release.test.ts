@@ -83,7 +83,7 @@ for (const full of ["tree", "history"] as const)
       const { client, run } = await start();
       await client.remove("b");
       await run("retention a --keep-last 2");
-      assert.match(await run("prune"), /4 revisions/);
+      assert.match(await run("prune"), /removed r1-r4 of a/);
       disks[full].empty();
       await client.write("a", randomBytes(900_000));
       await run("verify");
@@ -115,7 +115,7 @@ test("I14: while the history root hangs, calls are answered", {
   disk.freeze(cleanup);
   try {
     assert(await until(PATIENCE, () => replica.logs().includes("the volume does not answer")));
-    assert.match(await run("health", 1), /NOT_SERVING/i);
+    assert.match(await run("health", 5), /is not serving/);
   } finally {
     disk.thaw();
   }
