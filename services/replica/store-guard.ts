@@ -15,6 +15,8 @@ import { isOutdated, LOSSES, lossOf, type StoreLoss } from "./store-loss.js";
 const TOPS = ["."];
 /** A volume that hangs must not keep a replica from ending. */
 const DIAGNOSIS_MS_MAX = 500;
+/** The caches of a network volume may hide a replaced file for some seconds. */
+const FORMAT_CHECKS = 3;
 /** The other program may still be at work, and only its result tells a deletion from a replacement. */
 const SETTLE_MS = 1_000;
 /** The pause between two searches for foreign names, in heartbeats. It grows with the time that a search takes. */
@@ -30,6 +32,7 @@ interface Guarded extends Pick<Served, "engine" | "notices" | "monitoring"> {
 export class StoreGuard {
   /** When the store was last seen closed to other users. */
   private closedMs: number | undefined;
+  private checksWithoutFormat = 0;
   private beatsToSearch = 0;
   private reported: Promise<string> | undefined;
 
@@ -44,11 +47,12 @@ export class StoreGuard {
     const { engine, notices, leave } = this.parts;
     await this.closeModes();
     const hasFormat = (await formatLeft(engine.volume)) !== undefined;
+    this.checksWithoutFormat = hasFormat ? 0 : this.checksWithoutFormat + 1;
     if (hasFormat) notices.incidents.close("format");
     if (hasFormat && !(await isOutdated(engine))) return;
     const loss = await lossOf(engine);
     if (loss) return leave(await this.report(loss));
-    if (hasFormat) return;
+    if (this.checksWithoutFormat < FORMAT_CHECKS) return;
     const what = ".safefile/format is damaged or missing, so no replica can start.";
     notices.incidents.open("format", {
       kind: "CORRUPTION",

@@ -39,7 +39,9 @@ export async function pastForeign(volume: Volume, directory: Name, remove: () =>
 async function* foreignBelow(volume: Volume, place: string, signal?: AbortSignal): AsyncGenerator<string> {
   signal?.throwIfAborted();
   const own = ruleOf(place)?.own;
-  for (const name of (await listAll(volume, volume.control(place))).sort()) {
+  // The users of a directory report it if that does not list.
+  const names = await listAll(volume, volume.control(place)).catch((): string[] => []);
+  for (const name of names.sort()) {
     const below = place === "." ? name : `${place}/${name}`;
     if (!own?.test(name)) yield below;
     else if (ruleOf(below)) yield* foreignBelow(volume, below, signal);

@@ -150,7 +150,9 @@ export function parseFormat(text: string): Format {
 
 /** Undefined if the file is missing or damaged. */
 export async function formatLeft(volume: Volume): Promise<Format | undefined> {
-  const text = await volume.readSmall(volume.control("format"));
+  const name = volume.control("format");
+  // A network volume may miss a file that another host has just replaced.
+  const text = (await volume.readSmall(name)) ?? ((await volume.isThere(name)) ? await volume.readSmall(name) : "");
   try {
     return parseFormat(text ?? "");
   } catch {
