@@ -1,4 +1,4 @@
-/** The program of a replica. With the argument `recover`, `repair`, `rebuild` or `move-history` it does that, and ends. */
+/** The program of a replica. With `recover`, `repair`, `rebuild` or `move-history` it does that, and ends. */
 
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";

@@ -17,7 +17,6 @@ import {
 } from "../storage/protocol/format.js";
 import { HISTORY_MARK, isMarkOf, readHistoryMark } from "../storage/protocol/history-mark.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
-import { historyBeatName } from "../storage/protocol/names.js";
 import { membersLeft } from "../storage/recovery/living-replica.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import { openHistoryRoot, openRoots } from "../volume/history-directory.js";
@@ -82,19 +81,20 @@ export async function assertUnused({ history, historyPath }: HistoryRoot, mayBeM
 /** Throws HistoryRootError while a replica has a heartbeat in the history root, and none in this tree. */
 export async function assertNotShared({ tree, history, historyPath }: Roots, heartbeatMs: number): Promise<void> {
   const inode = String((await tree.stat(tree.control(".")))?.inode);
-  const look = async (id: IncarnationId) => {
-    const name = history.control(historyBeatName(id));
+  const look = async (leaf: string) => {
+    const [id, itsInode] = leaf.split(".") as [IncarnationId, string];
+    const name = history.control(`fenced/${leaf}`);
     // Opening a file makes a network file system ask its server again.
-    const itsInode = await history.readSmall(name);
+    await history.readSmall(name);
     const isKnown = (await identityOf(tree, id)) !== undefined;
-    const isOwn = isKnown && (!itsInode || itsInode === inode);
-    return { id, isOwn, thereNs: (await history.stat(name))?.mtimeNs, hereMs: await beatMs(tree, id) };
+    const isOwn = isKnown && itsInode === inode;
+    return { leaf, isOwn, thereNs: (await history.stat(name))?.mtimeNs, hereMs: await beatMs(tree, id) };
   };
-  const ids = (await namesIn(history, "fenced")).map((name) => name.replace(/\.beat$/, "")).filter(isIncarnationId);
-  const suspects = (await Promise.all(ids.map(look))).filter(({ isOwn, thereNs }) => !isOwn && thereNs !== undefined);
+  const beats = (await namesIn(history, "fenced")).filter((name) => name.endsWith(".beat"));
+  const suspects = (await Promise.all(beats.map(look))).filter(({ isOwn, thereNs }) => !isOwn && thereNs !== undefined);
   if (suspects.length > 0) await sleep(BEATS * heartbeatMs);
   for (const first of suspects) {
-    const { thereNs = first.thereNs, hereMs } = await look(first.id);
+    const { thereNs = first.thereNs, hereMs } = await look(first.leaf);
     if (thereNs === first.thereNs || hereMs !== first.hereMs) continue;
     throw new HistoryRootError(
       `A replica serves another copy of this volume with the history root ${historyPath}. ` +

@@ -1,7 +1,7 @@
 /** The journals lie beside the tree, and are lost with it. So a volume with a history root packs them often. */
 import { BarrierHeldError } from "../history/coordination/barrier.js";
+import { ExpendableFiles } from "../volume/expendable.js";
 import { inHistory } from "../volume/history-root.js";
-import { renameOnce } from "../volume/repeats.js";
 import { isFull } from "../volume/spending.js";
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 import type { MirroredParts } from "./dependencies.js";
@@ -19,14 +19,12 @@ export async function packUpToNow(parts: MirroredParts, signal: AbortSignal): Pr
   const { volume, history, incarnation } = parts;
   if (!incarnation.hasEntered) return;
   const timeMs = Date.now();
-  const draft = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.${PACKED_TIME}`));
   try {
     if (!(await new Shipments(parts).present())) await history.settle(signal);
     await history.manifests.durable();
-    await volume.createWith(draft, `${timeMs}\n`, true);
-    await renameOnce(volume, draft, volume.control(inHistory(volume, PACKED_TIME)));
+    const files = new ExpendableFiles(volume, inHistory(volume, "."));
+    await files.replace(PACKED_TIME, `${timeMs}\n`, `fenced/${incarnation.id}.${PACKED_TIME}`);
   } catch (error) {
-    await volume.unlink(draft).catch(() => undefined);
     // Compaction reports these when they last.
     if (!(error instanceof BarrierHeldError) && !isFull(error)) ignoreRefusal(error);
   }

@@ -121,7 +121,7 @@ export class HistoryMove {
     const { freeBytes } = await target.space!().room();
     if (sizeBytes > freeBytes)
       throw new HistoryRootError(
-        `The history needs ${sizeText(sizeBytes)}, and ${sizeText(freeBytes)} is free there. Free some space, or prune.`,
+        `The history needs ${sizeText(sizeBytes)}, and ${sizeText(freeBytes)} is free there. Free some space.`,
       );
   }
 

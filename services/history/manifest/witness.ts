@@ -29,8 +29,8 @@ export class OutdatedTreeError extends VolumeUnavailableError {
  * `witness.<epoch>` says that a manifest of that epoch has counted. It lies outside `history/`, so it shows when that
  * directory is lost or comes back from a backup. It may lag, and is never ahead.
  *
- * A history root has a second witness, which is raised only when that of the tree is durable. So it shows when `.safefile`
- * comes back from a backup.
+ * A history root has a second witness, which is raised only when that of the tree is durable. So it shows when
+ * `.safefile` comes back from a backup.
  */
 export class Witness {
   constructor(private readonly volume: Volume) {}

@@ -11,6 +11,7 @@ import { Packs } from "../../history/packs/packs.js";
 import { isFromBeforeMove } from "../../history/pairing.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
+import { SCHEDULES } from "../../jobs/schedule-files.js";
 import { capturedUntil } from "../../model/captured-state.js";
 import { isIncarnationId, isOperationId } from "../../model/operation.js";
 import { Catalog } from "../../monitoring/audit/catalog.js";
@@ -23,6 +24,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { isMarkOf, readHistoryMark } from "../../storage/protocol/history-mark.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { livingReplica } from "../../storage/recovery/living-replica.js";
+import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
@@ -44,7 +46,7 @@ export async function idOfHistory(history: Volume, historyPath: string): Promise
   const mark = await readHistoryMark({ history });
   if (mark && (await new StoreRemains(history).manifest())) return mark.volumeId;
   throw new RebuildRefusedError(
-    `${historyPath} holds no history that reads. If a mount is missing, mount it. Otherwise name the mirror with --from.`,
+    `${historyPath} holds no history that reads. Mount it, or name the mirror with --from.`,
   );
 }
 
@@ -96,7 +98,10 @@ async function wholeUntilMs(volume: Volume, { journals }: Manifest): Promise<num
 }
 
 /** Ends all that the replicas of the lost tree had begun in the history root. It can be repeated. */
-export async function continueHistory(volume: Volume, report: RebuildReport): Promise<{ timeMs: number; schedules: number }> {
+export async function continueHistory(
+  volume: Volume,
+  report: RebuildReport,
+): Promise<{ timeMs: number; schedules: number }> {
   const { manifest } = (await new StoreRemains(volume).manifest()) ?? assert.fail("the manifest was read before");
   const timeMs = await wholeUntilMs(volume, manifest);
   await markClosed(volume, (await chainsOn(volume)).map(incarnationOfChain));
@@ -112,17 +117,22 @@ export async function continueHistory(volume: Volume, report: RebuildReport): Pr
       if (!operation || packsOf(manifest, operation).length > 0) continue;
       if (await keepFound(volume, `objects/${shard}/${object}`)) kept += 1;
     }
-  if (kept > 0) report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
+  if (kept > 0)
+    report.say(`${volume.roots?.historyPath}/found has ${many(kept, "content")} of changes that no pack has.`);
   for (const name of JOBS_OF_THE_TREE) await removeTree(volume, name);
+  // Without its earlier runs a schedule is due at once, and records what has become of the files.
+  for (const name of await list(volume, SCHEDULES))
+    if (/\.\d+$/.test(name)) await removeTree(volume, `${SCHEDULES}/${name}`);
   const { keptForRepair, forgottenPacks } = manifest;
   // A later capture may have had some of its revisions in a journal.
   const captures = capturedUntil(manifest.captures, timeMs);
   await installManifest(volume, { ...firstManifest(manifest, 0), keptForRepair, forgottenPacks, captures });
-  // The next replica builds the index anew.
+  // The next replica keeps the keys in Redis, and builds the index anew.
+  await new RebuildMark(volume).set();
   const mark = new RepairMark(volume);
   await mark.begin();
   await mark.end();
   await volume.syncAll();
-  const schedules = (await list(volume, "captures/schedules")).filter((name) => /^[0-9a-f]{64}$/.test(name));
+  const schedules = (await list(volume, SCHEDULES)).filter((name) => /^[0-9a-f]{64}$/.test(name));
   return { timeMs, schedules: schedules.length };
 }

@@ -137,7 +137,7 @@ export class Workplace implements AsyncDisposable {
         await assertMayTake(volume, takeover.volumeId);
         const old = { keepsHistory, aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
         // The reserve holds no data, and its space may be needed.
-        for (const name of [NOTE, CLEARING, CLEARED, "reserve"]) await removeTree(volume, name);
+        for (const name of [NOTE, CLEARING, CLEARED, ...inEachRoot(volume, "reserve")]) await removeTree(volume, name);
         await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
         await volume.syncAll();
         const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), REBUILDING_IN_PLACE];

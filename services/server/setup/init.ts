@@ -100,7 +100,7 @@ function checkReadable(account: Account, file: string): void {
   );
 }
 
-/** Makes the directory of the volume, its history or its mirror ready for the replicas. It never changes the owner of users' files. */
+/** Makes a directory ready for the replicas. It never changes the owner of users' files. */
 function prepare(directory: string, mode: number, account: Account, files: NewFiles): string[] {
   const { name, uid, gid } = account;
   const mayUse = (): boolean => (["read", "write", "execute"] as const).every((right) => account.may(right, directory));
@@ -158,7 +158,8 @@ function warnings(plan: Plan): string[] {
   const found: string[] = [];
   if (mirrorUrl === undefined)
     found.push(
-      `There is no mirror, so the history is lost with ${history ?? "the volume"}. Set mirrorUrl in ${layout.at("settings")}.`,
+      `There is no mirror, so the history is lost with ${history ?? "the volume"}. ` +
+        `Set mirrorUrl in ${layout.at("settings")}.`,
     );
   else if (mirrorDirectory !== undefined && statSync(mirrorDirectory).dev === statSync(volume).dev)
     found.push("The mirror is on the file system of the volume, so one broken disk takes both. Is a mount missing?");

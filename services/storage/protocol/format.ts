@@ -179,7 +179,7 @@ export function checkFormat(text: string): Format {
   const format = parseFormat(text);
   if (format.features.includes(MOVING_HISTORY))
     throw new HistoryRootError(
-      "A move of the history is under way, or was interrupted. Let `safefile-server move-history` end, or run it again.",
+      "A move of the history has not ended. Let `safefile-server move-history` end, or run it again.",
     );
   if (isUnfinished(format)) throw new UnfinishedRebuildError();
   if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))

@@ -13,7 +13,7 @@ export class DoubtError extends Error {
 /** What another program wrote to a file at the moment of its replacement lies in `found/`. Nothing stored is damaged. */
 export class SetAsideError extends DoubtError {}
 
-/** Moves a control name to `found/` of its root, durably, and returns its name there; undefined if it is gone already. */
+/** Moves a control name to `found/` of its root, durably. Returns its name there; undefined if it is gone. */
 export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
   const found = inRootOf(volume, name, FOUND);
   await makeFound(volume, found);
@@ -24,7 +24,7 @@ export async function keepFound(volume: Volume, name: string): Promise<string | 
   return kept;
 }
 
-/** Gives files of one root that are still in use a second name in `found/`, durably. Returns those that had none yet. */
+/** Gives files of one root that are in use a second name in `found/`, durably. Returns those that had none. */
 export async function linkFound(volume: Volume, names: readonly string[]): Promise<string[]> {
   if (names.length === 0) return [];
   const found = inRootOf(volume, names[0]!, FOUND);

@@ -27,7 +27,7 @@ export async function readHistoryMark({ history }: Pick<Roots, "history">): Prom
   }
 }
 
-/** Marks the history root durably, unless it has a mark. Returns the id that counts: the first of several creators wins. */
+/** Marks the history root durably, unless it has a mark. Returns the id of the first creator. */
 export async function createHistoryMark(roots: Roots, volumeId: string): Promise<string> {
   await place(roots, { volumeId }, async (...names) => {
     if (await succeeded(succeeded(linkOnce(...names), ["EEXIST"]), ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EPERM"]))

@@ -40,6 +40,7 @@ export class Incarnation {
   private sequence = 0;
   private isIdentified = false;
   private hasStaging = false;
+  private controlInode: bigint | undefined;
   /** The error that keeps this incarnation off the volume; undefined once it has entered. */
   private obstacle: unknown;
   private entering: Promise<void> | undefined;
@@ -145,10 +146,10 @@ export class Incarnation {
 
   /** A write, which shows when the history root hangs. It also tells a copy of the tree that this history is in use. */
   private async beatInHistory({ history }: Roots): Promise<void> {
-    const name = history.control(historyBeatName(this.id));
+    this.controlInode ??= (await this.volume.stat(this.volume.control(".")))?.inode ?? 0n;
+    const name = history.control(historyBeatName(this.id, this.controlInode));
     if (await succeeded(history.touch(name), ["ENOENT"])) return;
-    const inode = (await this.volume.stat(this.volume.control(".")))?.inode;
-    await succeeded(history.createWith(name, String(inode), false), ["EEXIST", "ENOENT"]);
+    await succeeded(history.createWith(name, "", false), ["EEXIST", "ENOENT"]);
   }
 
   /**
@@ -166,7 +167,7 @@ export class Incarnation {
       }
       await this.volume.unlink(probe);
       // A history root that hangs holds up the heartbeats of the others, too.
-      if (this.volume.roots) await this.beatInHistory(this.volume.roots);
+      if (this.volume.roots) await this.beatInHistory(this.volume.roots).catch(ignoreRefusal);
       return true;
     } catch (error) {
       const code = codeOf(error);

@@ -36,8 +36,9 @@ export const fencedName = (operation: OperationId): string => `fenced/${operatio
 export const committedName = (operation: OperationId): string => `committed/${operation}`;
 /** A second name of `format`, which an incarnation makes and removes to learn whether the volume carries out changes. */
 export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;
-/** In a history root: the heartbeat of an incarnation. It holds the inode of that incarnation's `.safefile`. */
-export const historyBeatName = (incarnation: IncarnationId): string => `fenced/${incarnation}.beat`;
+/** In a history root: the heartbeat of an incarnation, with the inode of its `.safefile`. */
+export const historyBeatName = (incarnation: IncarnationId, inode: bigint): string =>
+  `fenced/${incarnation}.${inode}.beat`;
 /** The last name of a deleted file on a network volume. */
 export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
 export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
