@@ -1,22 +1,13 @@
+import { hash } from "node:crypto";
+
 /** A table has 2^21 slots at most, and takes 16 bytes for each. */
 export const FINGERPRINTS_MAX = 1_500_000;
 /** One large table would hold the event loop while it grows. */
 const SHARDS = 16;
 const LOAD_MAX = 0.75;
 
-/** A fast hash of 53 bits, never 0: cyrb53, which is in the public domain. Its values are stored. */
-export function fingerprintOf(text: string): number {
-  let low = 0xdeadbeef;
-  let high = 0x41c6ce57;
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    low = Math.imul(low ^ code, 2654435761);
-    high = Math.imul(high ^ code, 1597334677);
-  }
-  low = Math.imul(low ^ (low >>> 16), 2246822507) ^ Math.imul(high ^ (high >>> 13), 3266489909);
-  high = Math.imul(high ^ (high >>> 16), 2246822507) ^ Math.imul(low ^ (low >>> 13), 3266489909);
-  return 2 ** 32 * (high & 0x1fffff) + (low >>> 0) || 1;
-}
+/** The first 52 bits of a SHA-256, which a double holds exactly. It is never 0. Its values are stored. */
+export const fingerprintOf = (text: string): number => Number.parseInt(hash("sha256", text).slice(0, 13), 16) || 1;
 
 /** Maps fingerprints to numbers by open addressing, outside of the heap. A full table ignores new keys. */
 export class Fingerprints {

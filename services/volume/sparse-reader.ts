@@ -8,18 +8,18 @@ import { nextData, nextHole } from "./scan/untouched.js";
 import { codeOf, type Handle, type Volume } from "./volume.js";
 
 /** The digest of a content covers its holes, and SHA-256 takes many minutes for this much. */
-const HOLLOW_BYTES_MIN = 256 * 1024 ** 3;
+const SPARSE_BYTES_MIN = 256 * 1024 ** 3;
 /** A disk image has more data than this, and is worth that time. */
-const HOLLOW_DATA_SHARE = 1e-4;
+const SPARSE_DATA_SHARE = 1e-4;
 /** Only a read that ends with so many zeros is followed by a search for data, so dense files cost no call. */
 const ZEROS = Buffer.alloc(4096);
 
 const fstat = counted(promisify(fs.fstat));
 
 /** Whether a file is huge and has next to no data, as `/var/log/lastlog` may. */
-export async function isHollow(file: Handle, sizeBytes: number): Promise<boolean> {
-  if (sizeBytes < HOLLOW_BYTES_MIN || !(file instanceof PosixHandle)) return false;
-  if (512 * (await fstat(file.fd)).blocks > HOLLOW_DATA_SHARE * sizeBytes) return false;
+export async function isNearlyAllHoles(file: Handle, sizeBytes: number): Promise<boolean> {
+  if (sizeBytes < SPARSE_BYTES_MIN || !(file instanceof PosixHandle)) return false;
+  if (512 * (await fstat(file.fd)).blocks > SPARSE_DATA_SHARE * sizeBytes) return false;
   // A file that a filer has moved to another tier has no blocks either.
   return (await nextHole(file.fd, 0).catch(() => sizeBytes)) < sizeBytes;
 }

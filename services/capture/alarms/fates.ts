@@ -1,3 +1,4 @@
+import { hotAmong } from "../../history/coordination/offer.js";
 import { isClaimed } from "../../history/manifest/tree-claim.js";
 import { sameBytes } from "../../model/content.js";
 import type { Damage } from "../../model/damage.js";
@@ -48,15 +49,19 @@ export class Fates {
   /** By the way in which attributes have changed: the last probe. A number is the candidate that has the bytes. */
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
   private readonly beganMs = Date.now();
+  /** From before the walk. */
+  private readonly generation: number;
 
   constructor(
     private readonly dependencies: FatesDependencies,
     private readonly arrivals: Arrivals,
-  ) {}
+  ) {
+    this.generation = dependencies.archive.generation;
+  }
 
   /** Leaves out the suspects that the service is changing, or has changed since the walk. */
   async of(suspects: readonly Suspect[]): Promise<Map<Suspect, Fate>> {
-    const { archive, captures } = this.dependencies;
+    const { archive } = this.dependencies;
     const fates = new Map<Suspect, Fate>();
     if (suspects.length === 0) return fates;
     // A large transaction has its heads before its live files.
@@ -66,13 +71,22 @@ export class Fates {
       fates.set(each, await this.fateOf(each));
     });
     const lost = [...fates].flatMap(([each, { damage }]) => (damage || !each.walked ? each : []));
-    if (lost.length > 0) for (const each of await captures.comparison.outdated(lost)) fates.delete(each as Suspect);
+    if (lost.length > 0) for (const each of await this.outdated(lost)) fates.delete(each as Suspect);
     return fates;
   }
 
   /** The new file that has taken the place of a deleted one, by its name. */
   successorOf({ head, walked }: Suspect): FilePath | undefined {
     return walked ? undefined : this.arrivals.namesakesOf(head).find(({ isNew }) => isNew)?.path;
+  }
+
+  /** While the head tables are those of the walk, only a path with a baton can have another head. */
+  private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
+    const { volume, archive, captures } = this.dependencies;
+    const paths = suspects.map(({ path }) => path);
+    const hot = await hotAmong(volume, paths);
+    const isSame = (await archive.refresh()) === this.generation;
+    return await captures.comparison.outdated(isSame ? suspects.filter(({ path }) => hot.has(path)) : suspects);
   }
 
   /** Looks again at links, and at missing files whose head may be newer than the listing. */

@@ -6,6 +6,7 @@ import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { differenceKeyOf, type LossFiles } from "../engine/loss-files.js";
+import { holdsFile } from "./arrivals.js";
 import type { Suspect } from "./fates.js";
 import {
   closestOf,
@@ -54,7 +55,7 @@ const decoded = (bits: number): Loss => ({
   state: Math.floor(bits / 2 ** 32),
 });
 
-const digestOf = ({ sha256 }: HeadEntry): number => (sha256.length > 0 ? (sha256[0]! << 8) | sha256[1]! : -1);
+const digestOf = ({ sha256 }: HeadEntry): number => (sha256[0]! << 8) | sha256[1]!;
 const stateOf = ({ head, walked }: Suspect): number => differenceKeyOf(head, walked?.stat) & 0xffff;
 
 export const tallyNameOf = (tree: string): string => `tree.${hash("sha256", tree)}`;
@@ -166,9 +167,13 @@ export class Tally {
   }
 
   /** The loss at a path, unless it is too old to count, or the file is back. */
-  lossAt(path: string, head: HeadEntry | undefined): Loss | undefined {
+  lossAt(path: string, head: HeadEntry): Loss | undefined {
     const loss = this.find(path);
-    return loss && this.counts(loss) && (loss.isPending || !head || loss.digest !== digestOf(head)) ? loss : undefined;
+    if (!loss || !this.counts(loss)) return undefined;
+    if (loss.isPending || !holdsFile(head)) return loss;
+    if (loss.digest === digestOf(head)) return undefined;
+    // A build deletes its files, and makes them anew.
+    return loss.kind === "deleted" ? { ...loss, kind: "edited" } : loss;
   }
 
   /** How many losses count and are not told, at most. */

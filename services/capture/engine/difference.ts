@@ -34,7 +34,7 @@ export interface LeftOutEntry {
     | "mount"
     | "unreadable"
     | "changing"
-    | "hollow"
+    | "sparse"
     | "locked"
     | "withheld";
   /** Follows the path in a sentence. */
@@ -47,7 +47,7 @@ export type Difference = PathDifference | LeftOutEntry;
 const WHY = {
   mount: "is a mount point, or lies below one",
   special: "is a special file: a socket, a FIFO or a device",
-  hollow: "is a sparse file of 256 GiB or more with next to no data, whose digest would stall the capture: exclude it",
+  sparse: "is a huge sparse file, whose digest takes very long: exclude it, or capture it once by its own path",
   changing: "changed each time while it was read",
 };
 

@@ -70,6 +70,9 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
 export const needsNoLook = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   isProven(head, stat) && !mayLackDetails(head!, stat!);
 
+/** A huge sparse file is worth its digest if it has a history, or is the very path of the capture. */
+export const mayLeaveSparse = ({ head, path }: Item, tree: string): boolean => head?.type !== "file" && path !== tree;
+
 export function leaveOut(item: Item, reason: "locked" | "changing" | "withheld", why: string): void {
   item.verdict = "left out";
   item.leftOut = { state: "left out", path: item.path, reason, why, position: item.key };

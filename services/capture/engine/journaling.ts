@@ -17,7 +17,7 @@ import type { Plan } from "../../write/pipeline/plan.js";
 import { changeOf, contentOf, recordOf } from "./changes.js";
 import type { Comparison, Examining } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, leaveOut, leaveUnpublished } from "./item.js";
+import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
 
@@ -131,9 +131,9 @@ export class Journaling {
       await appendWithHoles(file, bytes, position);
     };
     const settledNs = await this.comparison.settledNs();
-    const { signal } = this.request;
+    const { signal, tree } = this.request;
     const reading = { reads: () => true, sink, settledNs, refreshes: false, takesUnsteady, signal };
-    const copied = await readSteadily(volume, path, reading);
+    const copied = await readSteadily(volume, path, { ...reading, leavesSparse: mayLeaveSparse(item, tree) });
     await this.comparison.judgeBy(item, copied, settledNs, examining);
     if (item.verdict !== "differs" || copied.is !== "entry" || !copied.sha256) return;
     await file.sync();

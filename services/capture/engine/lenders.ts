@@ -12,7 +12,7 @@ import { DurabilityError } from "../../volume/volume.js";
 import type { Lent } from "./batch.js";
 import type { Comparison, Examining } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import type { Item } from "./item.js";
+import { type Item, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { settle } from "./settling.js";
 import { Spool } from "./spool.js";
@@ -36,7 +36,7 @@ export class Lenders implements AsyncDisposable {
   constructor(
     private readonly dependencies: CaptureDependencies,
     private readonly comparison: Comparison,
-    request: CaptureRequest,
+    private readonly request: CaptureRequest,
     private readonly examining: Examining,
     /** A file with more new bytes goes through the journal. */
     private readonly ownBytesMax: number,
@@ -160,10 +160,11 @@ export class Lenders implements AsyncDisposable {
     const { comparison, examining } = this;
     const settledNs = await comparison.settledNs();
     const takesUnsteady = comparison.isExact(examining);
+    const leavesSparse = mayLeaveSparse(item, this.request.tree);
     const reading = { reads: () => true, sink, settledNs, refreshes: false, takesUnsteady, signal: examining.signal };
     await comparison.judgeBy(
       item,
-      await readSteadily(this.dependencies.volume, item.path, reading),
+      await readSteadily(this.dependencies.volume, item.path, { ...reading, leavesSparse }),
       settledNs,
       examining,
     );

@@ -22,7 +22,7 @@ export interface Missing {
 
 /** Something may be there, and cannot be read. */
 export interface Obstacle {
-  readonly is: "mount" | "special" | "changing" | "hollow" | "unreadable";
+  readonly is: "mount" | "special" | "changing" | "sparse" | "unreadable";
   /** The errno, for "unreadable". */
   readonly code?: string | undefined;
 }

@@ -19,7 +19,7 @@ import { linkContent } from "../../model/link.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { PosixHandle } from "../handle.js";
 import { pool } from "../pool.js";
-import { isHollow, sparseReader } from "../sparse-reader.js";
+import { isNearlyAllHoles, sparseReader } from "../sparse-reader.js";
 import { threadVolumes } from "../thread.js";
 import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume, type Xattrs } from "../volume.js";
 import {
@@ -53,6 +53,8 @@ export interface Reading {
   readonly settledNs: bigint;
   /** Looks behind the caches of a network volume first. */
   readonly refreshes: boolean;
+  /** Does not read a huge file that is nearly all holes. */
+  readonly leavesSparse?: boolean | undefined;
   /** Takes the last read of a file that has changed during each. */
   readonly takesUnsteady?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -187,7 +189,7 @@ async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Rea
   const opened = await file.stat();
   if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
   if (!reading.reads(stat.sizeBytes)) return entry;
-  if (await isHollow(file, stat.sizeBytes)) return { is: "hollow" };
+  if (reading.leavesSparse && (await isNearlyAllHoles(file, stat.sizeBytes))) return { is: "sparse" };
   // The open file answers without a trip for each directory on the way. To rename or replace it sets its change time, too.
   const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
   const mayCount = async () => isUnchangedOrGrown(stat, await statNow());

@@ -86,6 +86,13 @@ test("alarms", async (t) => {
     assert.deepEqual([await countsOf("small9"), await countsOf("small10")], [[], [[10, 0]]]);
   });
 
+  await t.test("take files that a build has deleted and made anew for edited", async () => {
+    await capture("make", `${write("1..200", "source")}; mkdir out; cd out; ${write("1..20", "object")}`);
+    for (const script of ["rm {1..10}", write("1..10", "new object"), "rm {11..20}"])
+      await capture("make", `cd out; ${script}`);
+    assert.deepEqual(await countsOf("make"), []);
+  });
+
   await t.test("ignore what the service changes during the walk", async (t) => {
     await capture("own", write("1..20", "good"));
     shell("own", "rm *");
