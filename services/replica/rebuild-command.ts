@@ -64,7 +64,7 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
 function inPlaceLines({ timeMs, schedules, keepsFiles }: Rebuilt): string[] {
   const lines = [
     `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
-    `The volume has its old id, its mirror and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
+    `The volume has its old id, its mirror and ${many(schedules, "schedule")}. Start the replicas as before.`,
   ];
   const files =
     "The directory was not empty, so no live file was written or changed. If files are damaged or missing, start the " +

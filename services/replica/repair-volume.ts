@@ -159,7 +159,7 @@ async function fetchFromMirror(
   if (report.dryRun && mirror.files > 0) report.note("the lines below do not count on the files from the mirror");
 }
 
-/** Returns the newest state. Throws RepairRefusedError where a repair would give up what the mirror has, or may have. */
+/** Returns the newest state. Throws RepairRefusedError where a repair would give up what the mirror may have. */
 async function consultMirror(volume: Volume, config: Config, reader: MirrorReader, report: Report) {
   const [format, { current }] = [await unless(["EIO"], formatLeft(volume)), await surveyManifests(volume)];
   if (format && (isUnfinished(format) || !formatAllows(format, "mirror"))) return undefined;

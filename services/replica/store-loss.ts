@@ -25,7 +25,7 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   if (!(await formatLeft(volume)) && !(await identityOf(volume, id)))
     return (await has("format")) ? "overwritten" : "wiped";
   if (await isOutdated(engine)) return "outdated";
-  // A survivor removes the staging directory, makes the name in `closed/`, and removes the member's file, in this order.
+  // A survivor removes the staging directory, makes the name in `closed/`, and then removes the member's file.
   if (!(await isMember(volume, id))) return (await has(closedName(id))) ? undefined : "partial";
   if (await has(stagingOf(id))) return undefined;
   return !(await has("staging")) || (await isAlone(volume, id)) ? "partial" : undefined;

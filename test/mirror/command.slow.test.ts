@@ -97,7 +97,7 @@ test("a repair fetches packs from the mirror, also when all of history/ is gone"
   const sound = flip(first, 82);
   rmSync(second);
   renameSync(scene.directory, `${scene.directory}.away`);
-  assert.match(await repair(), /^78 .* lost files that the mirror may have.* unset mirrorUrl/);
+  assert.match(await repair(), /^78 .* lost files that the mirror may have.* unset mirrorUrl/s);
   renameSync(`${scene.directory}.away`, scene.directory);
   assert.match(await repair("--dry-run"), /^1 would fetch history\/packs\//);
   assert.notDeepEqual(readFileSync(first), sound);

@@ -75,7 +75,7 @@ export class MirrorFileUnreadableError extends MirrorStoreError {
   }
 }
 
-/** The bucket answers, and refuses this object: somebody has put it with another encryption key, or as another owner. */
+/** The bucket answers, and refuses this object: it has a foreign encryption key, or a foreign owner. */
 export class MirrorFileDeniedError extends MirrorFileUnreadableError {
   constructor(url: string, key: string, why: string) {
     super(url, key, false, `is refused (${why.replace(/\.$/, "")})`);

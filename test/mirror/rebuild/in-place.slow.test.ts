@@ -79,7 +79,7 @@ test("the mirror goes on behind an earlier state, and a lost change that is repe
   assert.equal(fs.readFileSync(`${(await origin.rebuild()).root}/a`, "utf8"), "3");
 });
 
-test("I21: a repair joins the mirror to the journals that are left, and points to the rebuild without any", async (t) => {
+test("I21: a repair joins the mirror to the journals that are left, or points to the rebuild", async (t) => {
   const { origin, repair, remove, id, idOf } = await stopped(t);
   remove("format", "history", "mirror", "closed");
   assert.doesNotMatch(JSON.stringify((await repair()).losses), /revision \d|the proof/);
