@@ -50,12 +50,13 @@ const FILTERED = [
 /** The readers of these directories select their names themselves. */
 const UNFILTERED = [
   ["\\.", TOP],
-  [JOBS, "jobs|active|requests|schedules"],
+  [JOBS, "jobs|active|requests|schedules|losses"],
+  ["captures/losses", `rebuilt|tree\\.[0-9a-f]{64}|alarm\\.${ID}|${DRAFT}`],
   [`${JOBS}/(jobs|active)`, ID],
   [`${JOBS}/requests`, "[0-9a-f]+"],
   ["captures/schedules", `[0-9a-f]{64}(\\.(\\d+|removed))?|${DRAFT}`],
   ["incidents", `${ID}(\\.resolved)?|suspects\\..+|${DRAFT}`],
-  ["locks", `[0-9a-f]+\\.[pv]?\\d+(\\.(\\d+|broken))?|${DRAFT}`],
+  ["locks", `[\\w-]{12,32}\\.[pv]?\\d+(\\.(\\d+|broken))?|${DRAFT}`],
   ["redis", "(connected|index)\\..+"],
   ["clock", `trusted|${ID}\\.draft`],
   ["mirror", "(offered|status|draft)\\..+"],
