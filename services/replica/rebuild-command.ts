@@ -68,7 +68,7 @@ function inPlaceLines({ timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt):
     keepsHistory
       ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.`
       : `The history lacks all changes after ${timeText(timeMs)}, if there were any.`,
-    `The volume has its old id${keepsHistory ? "" : ", its mirror"} and ${many(schedules, "schedule")}. Start the replicas with their old settings.`,
+    `The volume has its old id${keepsHistory ? "" : ", its mirror"} and ${many(schedules, "schedule")}. Start the replicas as before.`,
   ];
   const files =
     "The directory was not empty, so no live file was written or changed. If files are damaged or missing, start the " +
