@@ -56,6 +56,10 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
     assert.match(await host.fails(`cat ${web}/gr\ufffdFC\ufffdn`), /No such file/);
   });
 
+  await t.test("a file and a directory can be flushed", async () => {
+    await host.run(`sync ${web}/index.html ${web}`);
+  });
+
   await t.test("snapshots, captures and times have the tree as it was", async () => {
     assert.equal(await host.run("ls past past/at"), "past:\nat\ncaptures\nsnapshots\n\npast/at:\n");
     assert.equal(await host.run("cd past/snapshots; ls . web/teams"), ".:\nweb\nwhole\n\nweb/teams:\nweb\n");

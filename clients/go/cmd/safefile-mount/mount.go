@@ -52,7 +52,7 @@ func serve(dir string, past *past) error {
 	// The mount outlives the reader of its log.
 	signal.Ignore(syscall.SIGPIPE)
 	// Without allow_other, only this user can enter. Without default_permissions, the service alone decides what it reads.
-	server, err := fs.Mount(dir, newRoot(past), &fs.Options{
+	server, err := mountSeeking(dir, newRoot(past), &fs.Options{
 		MountOptions: fuse.MountOptions{
 			Name: "safefile", FsName: "safefile", Options: []string{"ro"}, DirectMount: true, MaxWrite: blockBytes,
 			IgnoreSecurityLabels: true, DisableSplice: true,

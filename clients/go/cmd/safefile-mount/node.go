@@ -27,6 +27,7 @@ type node struct {
 var _ interface {
 	fs.NodeGetattrer
 	fs.NodeAccesser
+	fs.NodeFsyncer
 	fs.NodeStatfser
 	fs.NodeReadlinker
 } = (*node)(nil)
@@ -47,6 +48,9 @@ func (n *node) Access(_ context.Context, wanted uint32) syscall.Errno {
 	}
 	return fs.OK
 }
+
+// Fsync has nothing to write. Some programs flush what they have only read, and stop at an error.
+func (n *node) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return fs.OK }
 
 func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
 	out.NameLen, out.Bsize, out.Frsize = nameBytesMax, 4096, 4096
