@@ -21,13 +21,15 @@ spec:
         - namespaceSelector:
             matchLabels: { safefile-monitor: "true" }
       ports: [{ port: 9464 }]
-  # Redis and DNS. Add your collector of telemetry, the receiver of your webhook and your issuer of tokens.
+  # Redis, DNS and HTTPS. Add what has other ports: a proxy, MinIO, a collector of telemetry, a credentials agent.
   egress:
     - to:
         - podSelector:
             matchLabels: { app.kubernetes.io/name: safefile-redis }
       ports: [{ port: 6379 }]
     - ports: [{ port: 53, protocol: UDP }, { port: 53, protocol: TCP }]
+    # A mirror in S3, the webhook and issuers of tokens. Narrow this with `to`, or remove it if you use none of them.
+    - ports: [{ port: 443 }]
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
