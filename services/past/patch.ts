@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
-import { OWN_WORK } from "../access/shares.js";
+import type { Permit } from "../access/shares.js";
 import { yieldIfDue } from "../model/event-loop.js";
 import { baseNameOf, type FilePath } from "../model/path.js";
 import { bytesOfSpelling, hasEscapes } from "../model/spelling.js";
@@ -29,12 +29,13 @@ interface Blob {
 
 /** Writes differences as a patch for `git apply`. Text in UTF-8 gets hunks of lines; all else gets a binary patch. */
 export class Patch {
-  private readonly diffs = new Diffs();
+  private readonly diffs = new Diffs("wait");
 
   constructor(
     private readonly parts: PastDependencies,
     private readonly tree: FilePath | "",
     private readonly contextLines: number,
+    private readonly permit: Permit,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -100,7 +101,7 @@ export class Patch {
     const [base, target] = [older, newer].map((blob) => blob?.bytes && new Uint8Array(blob.bytes));
     const pair = { path: "-", base, target, contextLines: this.contextLines };
     const sizeBytes = (base?.length ?? 0) + (target?.length ?? 0);
-    const { diff, truncated } = await this.diffs.compare(sizeBytes, async () => pair, OWN_WORK, this.signal);
+    const { diff, truncated } = await this.diffs.compare(sizeBytes, async () => pair, this.permit, this.signal);
     return truncated ? undefined : diff.slice(diff.indexOf("\n@@ ") + 1);
   }
 }

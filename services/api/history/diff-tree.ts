@@ -22,7 +22,8 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     const base = await readPoint(request.base, "base", path, context.rights, dependencies);
     const target = await readPoint(request.target, "target", path, context.rights, dependencies);
     if (!base && !target) refuse("base", "must be set, unless target is");
-    const patch = request.patch ? new Patch(past, path, contextLines, context.signal) : undefined;
+    const permit = context.rights.permit(context.caller);
+    const patch = request.patch ? new Patch(past, path, contextLines, permit, context.signal) : undefined;
 
     const entries: DiffEntry[] = [];
     const pieces: Uint8Array[] = [];

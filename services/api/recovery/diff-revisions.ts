@@ -32,7 +32,7 @@ interface Side {
 
 export function diffRevisions(dependencies: ApiDependencies): Handler<"diffRevisions"> {
   const { mutations, revisions } = dependencies;
-  const diffs = new Diffs();
+  const diffs = new Diffs("refuse");
   return async (request, { caller, rights, signal }) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
+import { CallerQueues } from "../../access/caller-queues.js";
 import type { Permit } from "../../access/shares.js";
 import type { LeftOutEntry } from "../../capture/engine/difference.js";
 import type { CaptureProgress, CaptureRequest, CaptureSummary, Whole } from "../../capture/engine/outcome.js";
@@ -11,6 +12,8 @@ import type { Snapshot } from "../../model/snapshot.js";
 import type { ApiDependencies } from "../dependencies.js";
 
 const LEFT_OUT_MAX = 100;
+/** All captures of a process share its scanner. With several at once, a small tree need not wait for a large one. */
+const CAPTURES = new CallerQueues(4);
 
 /** The work of one call: the capture, then the instant. Its fields tell how far it has come. */
 export class SnapshotRun {
@@ -31,11 +34,13 @@ export class SnapshotRun {
     const { lookout, history, restores, past } = this.dependencies;
     const { path, exclude, identity } = wish;
     if (wish.hasCapture) {
-      this.summary = await lookout.capture({
-        ...{ tree: path, exclude, identity, ...call },
-        onProgress: (counts) => this.count(counts),
-        onItem: (item) => item.state === "left out" && this.leave(item),
-      });
+      const capture = () =>
+        lookout.capture({
+          ...{ tree: path, exclude, identity, ...call },
+          onProgress: (counts) => this.count(counts),
+          onItem: (item) => item.state === "left out" && this.leave(item),
+        });
+      this.summary = await CAPTURES.run(this.permit, call.signal, capture);
       this.count(this.summary);
       await refuseGone(past.volume, path);
     } else if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });

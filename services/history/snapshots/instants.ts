@@ -1,5 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { pause } from "../../model/waiting.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
@@ -14,6 +15,9 @@ const ATTEMPTS_MAX = 20;
 const WAIT_MS_MAX = 600_000;
 /** How often packing may end short of the instant. All its records are resolved, so only damage holds it up. */
 const PACKINGS_MAX = 3;
+/** After a series of instants of this length, a replica leaves a gap. Another that waits looks every 100 ms. */
+const SERIES_MS_MAX = 1_000;
+const GAP_MS = 200;
 
 export interface InstantSteps {
   /** Packs what is resolved. */
@@ -38,6 +42,7 @@ type Ends = ReadonlyMap<string, number>;
  */
 export class Instants {
   private isTaking = false;
+  private readonly series = { beganMs: 0, endedMs: Number.NEGATIVE_INFINITY };
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -47,6 +52,7 @@ export class Instants {
   /** Throws BarrierHeldError. */
   take(steps: InstantSteps): Promise<void> {
     return this.dependencies.scheduler.run("instant", steps.signal, async () => {
+      await this.leaveGap(steps.signal);
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
         this.isTaking = true;
@@ -56,6 +62,7 @@ export class Instants {
           this.isTaking = false;
           // `endAbandoned` is called at each heartbeat, too.
           await this.endAbandoned().catch(() => undefined);
+          this.series.endedMs = performance.now();
         }
       }
       throw new OverloadedError({ what: "attempts at a snapshot beside other replicas", limit: ATTEMPTS_MAX });
@@ -70,6 +77,17 @@ export class Instants {
     const isOwn = instant.incarnation === incarnation.id;
     if (isOwn ? this.isTaking : !(await isClosed(volume, instant.incarnation as IncarnationId))) return;
     await archive.manifests.update(({ instant: now, ...rest }) => (now?.id === instant.id ? rest : undefined));
+  }
+
+  /** Replicas have no queue among them, so one with many snapshots would keep the others from theirs. */
+  private async leaveGap(signal: AbortSignal | undefined): Promise<void> {
+    const { series } = this;
+    const nowMs = performance.now();
+    if (nowMs - series.endedMs < GAP_MS) {
+      if (nowMs - series.beganMs < SERIES_MS_MAX) return;
+      if ((await membersOf(this.dependencies.volume)).length > 1) await pause(GAP_MS, signal);
+    }
+    series.beganMs = performance.now();
   }
 
   /** False if the instant was spoiled. */

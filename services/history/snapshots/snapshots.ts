@@ -1,3 +1,4 @@
+import { CallerQueues } from "../../access/caller-queues.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
 import type { Snapshot } from "../../model/snapshot.js";
@@ -32,6 +33,8 @@ interface Upkeep {
 /** Adds snapshots to the manifest, and removes them. */
 export class Snapshots {
   readonly instants: Instants;
+  /** A volume has one instant at a time, so callers take turns. */
+  private readonly turns = new CallerQueues(1);
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -59,12 +62,14 @@ export class Snapshots {
     { signal }: Pick<InstantSteps, "signal"> = {},
   ): Promise<Snapshot> {
     const { lifetimeMs, ...asked } = wish;
-    return await this.add(wish.name, signal, (manifest, instant) => {
-      if (earlierIn(manifest, wish)) return manifest;
-      const made = { ...asked, ...left, ...instant, expireMs: lifetimeMs && instant.timeMs + lifetimeMs };
-      checkRoom(manifest, made, permit);
-      return withSnapshots(manifest, (all) => [...all, made]);
-    });
+    const add = () =>
+      this.add(wish.name, signal, (manifest, instant) => {
+        if (earlierIn(manifest, wish)) return manifest;
+        const made = { ...asked, ...left, ...instant, expireMs: lifetimeMs && instant.timeMs + lifetimeMs };
+        checkRoom(manifest, made, permit);
+        return withSnapshots(manifest, (all) => [...all, made]);
+      });
+    return await this.turns.run(permit, signal, add);
   }
 
   /**

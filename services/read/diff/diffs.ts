@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { drawFor } from "../../access/call-memory.js";
 import { type Permit, Shares } from "../../access/shares.js";
+import { retry } from "../../model/waiting.js";
 import { type Difference, type Pair, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
@@ -15,9 +16,15 @@ const THREAD_BYTES = 4 * 1024 * 1024;
 /** By default, a thread would let a hundred megabytes of short-lived lines pile up before it collects them. */
 const resourceLimits = { maxYoungGenerationSizeMb: 8 };
 
+/** One for the process, however many calls compare. */
+const LARGE = new Shares("diffs", {});
+/** A large diff takes seconds, so a place is free long before this time. */
+const WAIT = { msMax: 300_000, pauseMs: 20 };
+
 /** Compares contents without holding up the event loop. */
 export class Diffs {
-  private readonly large = new Shares("diffs", {});
+  /** A patch of a tree waits for a place, because a refusal would waste all that it has sent. */
+  constructor(private readonly whenFull: "refuse" | "wait") {}
 
   /** `read` returns buffers that it gives away. It is called once there is room for `sizeBytes`, the size of both sides. */
   async compare(
@@ -29,7 +36,8 @@ export class Diffs {
     const small = sizeBytes <= SMALL_BYTES_MAX ? await read() : undefined;
     const found = small && unified(small, SMALL_MS_MAX);
     if (found?.isShortest) return found;
-    using _place = this.large.take(permit);
+    const waits = (): boolean => this.whenFull === "wait";
+    using _place = await retry({ ...WAIT, signal }, waits, async () => LARGE.take(permit));
     using _drawn = drawFor(permit, "diffs", THREAD_BYTES + sizeBytes);
     return await inThread(small ?? (await read()), signal);
   }
