@@ -1,5 +1,5 @@
 import { yieldIfDue } from "../model/event-loop.js";
-import { isPlainGlob } from "../model/exclude.js";
+import { behindTree, GITIGNORE, isPlainGlob, parseExclude } from "../model/exclude.js";
 import { type FilePath, isBelow, problemOfPath } from "../model/path.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import type { CaptureDependencies } from "./engine/dependencies.js";
@@ -8,6 +8,7 @@ import { knownOf } from "./engine/pairing.js";
 /** A command waits for the check before its own work, so a large tree is only sampled. */
 const PATHS_MAX = 20_000;
 const CHECK_MS_MAX = 2_000;
+const LINES_MAX = 100;
 
 /** One glob, and what it has met so far. */
 interface Trial {
@@ -28,13 +29,22 @@ export class ExcludeCheck {
     const globsOf = (some: readonly string[]) => new TreeGlobs({ path: tree, tree: true, include: [], exclude: some });
     const trials: Trial[] = [];
     for (const glob of exclude.filter(isPlainGlob)) {
-      const line = [`gitignore://${glob}`];
+      const line = [GITIGNORE + glob];
       const isLine = await TreeGlobs.check(line, "").then(
         () => !isNegated(glob),
         () => false,
       );
       trials.push({ glob, alone: globsOf([glob]), inSync: isLine ? globsOf(line) : undefined, hasMatched: false });
     }
+    // Most lines of a .gitignore match nothing, so only those that seem to count from another root are tried.
+    const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
+    for (const glob of lines.filter((line) => behindTree(tree, line)).slice(0, LINES_MAX))
+      trials.push({
+        glob,
+        alone: globsOf([GITIGNORE + glob.replace(/\/$/, "")]),
+        inSync: undefined,
+        hasMatched: false,
+      });
     const all = globsOf(exclude);
     const untilMs = performance.now() + CHECK_MS_MAX;
     const seen = { paths: 0, files: 0, selected: 0, isAll: true };
@@ -53,7 +63,7 @@ export class ExcludeCheck {
     const where = seen.isAll ? "the tree" : `the ${seen.paths - 1} entries nearest the top`;
     const hasPlain = trials.some(({ glob }) => !isNegated(glob));
     return [
-      ...trials.flatMap((trial) => warningOf(trial, where, hasPlain) ?? []),
+      ...trials.flatMap((trial) => warningOf(trial, tree, where, hasPlain) ?? []),
       ...(seen.files > 0 && seen.selected === 0 ? [`The excludes leave out everything in ${where}.`] : []),
     ];
   }
@@ -84,7 +94,12 @@ export class ExcludeCheck {
 
 const isNegated = (glob: string): boolean => /^!(?!\()/.test(glob);
 
-function warningOf({ glob, hasMatched, missed }: Trial, where: string, hasPlain: boolean): string | undefined {
+function warningOf(
+  { glob, hasMatched, missed }: Trial,
+  tree: string,
+  where: string,
+  hasPlain: boolean,
+): string | undefined {
   const subject = `The glob ${JSON.stringify(glob)}`;
   if (isNegated(glob) && hasPlain)
     return `${subject} leaves out everything else, and makes no exception as it would in sync. Use --exclude-from for exceptions.`;
@@ -94,5 +109,7 @@ function warningOf({ glob, hasMatched, missed }: Trial, where: string, hasPlain:
       : `Write ${JSON.stringify(`**/${glob}`)} for any depth, or ${JSON.stringify(`/${glob}`)} for the top only.`;
     return `${subject} does not leave out ${missed}, as it would in sync. ${advice}`;
   }
-  return hasMatched ? undefined : `${subject} matches nothing in ${where}.`;
+  const meant = behindTree(tree, glob);
+  const advice = meant ? ` Excludes count from the top of the tree: write ${JSON.stringify(meant)}.` : "";
+  return hasMatched ? undefined : `${subject} matches nothing in ${where}.${advice}`;
 }

@@ -6,6 +6,7 @@ import type { SourceRevision } from "../past/held.js";
 import type { PastPath, PastTree } from "../past/past-tree.js";
 import { isDatabaseLog } from "./database-logs.js";
 import type { RestoreRequest } from "./request.js";
+import { SPARED, Spared } from "./spared.js";
 
 const AHEAD =
   "Another program changed it before that point, and no capture has seen that. It was left as it is. To go back to the last capture, name that one with --as-of-operation.";
@@ -42,13 +43,15 @@ export class Selection {
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
   async *run(onPath?: () => void): AsyncGenerator<Selected[]> {
+    const spared = new Spared(this.request);
     let isEmpty = true;
     let untouched: Selected | undefined;
     for await (const paths of this.past.within(this.request, onPath)) {
       const batch: Selected[] = [];
       for (const each of paths) {
-        const selected = this.select(each);
+        let selected = this.select(each);
         if (!selected) continue;
+        if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
         if (!selected.isAsThen) this.noteRivals(selected);
         // A plan is held in memory, and a volume may have millions of files that the service never changed.
         if (!selected.isAsThen || each.live?.externallyChanged || this.hasRival(each)) batch.push(selected);

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { test } from "node:test";
-import ignore from "ignore";
-import { excludesFor } from "../../services/model/exclude.js";
+import { excludesFor, otherReadingsOf } from "../../services/model/exclude.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
 
 const globsOf = (path: string, exclude: readonly string[]) => new TreeGlobs({ path, tree: true, include: [], exclude });
 
-test("the service reads a .gitignore as the command's library does", async () => {
+test("the service reads a .gitignore as git does", async (t) => {
   let seed = 1;
   const pick = <T>(among: readonly T[]): T => {
     seed = (seed * 48271) % 2147483647;
@@ -24,26 +28,44 @@ test("the service reads a .gitignore as the command's library does", async () =>
     "**",
     "*.log",
     "a*",
-    "?",
+    "a?",
+    "[b-A]*",
+    "[[:odd:]]",
     "[ab]",
     "[!a]*",
     "*b",
   ];
   const some = (among: readonly string[]) => Array.from({ length: pick([1, 1, 2, 3]) }, () => pick(among)).join("/");
-  let excluded = 0;
-  for (let round = 0; round < 400; round++) {
+  const dir = await tempDir(Cleanup.of(t));
+  const rounds = Array.from({ length: 400 }, (_, at) => {
     const line = () => pick(["", "", "!"]) + pick(["", "", "/"]) + some(parts) + pick(["", "", "/", " "]);
-    const lines = Array.from({ length: pick([1, 2, 4]) }, line);
-    const library = ignore({ ignorecase: false }).add(lines);
-    const globs = globsOf("", [`gitignore://${lines.join("\n")}`]);
-    for (const path of Array.from({ length: 20 }, () => some(names))) {
-      const what = JSON.stringify({ lines, path });
-      assert.equal(await globs.selects(path), !library.ignores(path), what);
-      assert.equal(await globs.excludesAllBelow(path), library.ignores(`${path}/`), what);
-      excluded += Number(library.ignores(path));
+    const text = Array.from({ length: pick([1, 2, 4]) }, line).join("\n");
+    mkdirSync(`${dir}/${at}`);
+    writeFileSync(`${dir}/${at}/.gitignore`, text);
+    return { text, paths: Array.from({ length: 20 }, () => `${at}/${some(names)}`) };
+  });
+  const input = rounds.flatMap(({ paths }) => paths).join("\0");
+  const script = "git init -q && git check-ignore --no-index --stdin -z";
+  const env = { PATH: process.env.PATH };
+  const ignored = new Set(execSync(script, { cwd: dir, env, input, encoding: "utf8" }).split("\0"));
+  assert(ignored.size > 500);
+  for (const [at, { text, paths }] of rounds.entries()) {
+    const globs = globsOf(`${at}`, [`gitignore://${text}`]);
+    for (const path of paths) {
+      const what = JSON.stringify({ text, path });
+      assert.equal(await globs.selects(path), !ignored.has(path), what);
+      if (path.split("/").length > 2 && (await globs.excludesAllBelow(dirname(path)))) assert(ignored.has(path), what);
     }
   }
-  assert(excluded > 500);
+});
+
+test("each glob that is taken has other readings that are taken, and an anchored one spares no more", async () => {
+  const spares = async (glob: string, path: string) =>
+    !(await globsOf("t", otherReadingsOf("t", [glob])).selects(path));
+  for (const glob of ["*.log", "*.{log,tmp}", "b/", "a/*", "t/a", "/srv/t/a/", "gitignore:///srv/t/a"])
+    assert(await spares(glob, "t/a/b/c.log"), glob);
+  for (const glob of ["/*.log", "./b", "/b/", ".", "!a", "!(a)", "t/", "t/*", "**/t/a", "(?x", "gitignore://x"])
+    assert(!(await spares(glob, "t/a/b/c.log")), glob);
 });
 
 test("a line that makes a regular expression backtrack is answered", async () => {

@@ -8,7 +8,12 @@ import { excludesOf } from "./excludes.js";
 
 const dir = mkdtempSync(path.join(tmpdir(), "safefile-excludes-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
-const { signal } = new AbortController();
+const warnings: string[] = [];
+const context = {
+  signal: new AbortController().signal,
+  output: { doubt: (_: string, note: string) => warnings.push(note) },
+};
+const root = { path: "", local: `${dir}/tree` };
 
 const FILES = [".env", "a/.env", "a/b/c.o", "a/b/keep.o", "a/x/b/d", "a/x/y/b/e", "up/p", "a/up/p", "b\\c", "#f", "!g"];
 for (const file of FILES) {
@@ -23,7 +28,7 @@ function write(...files: (string | Buffer)[]): string[] {
 }
 
 async function takenBy(excludeFrom: string[], exclude: string[] = []): Promise<string[]> {
-  const isExcluded = await excludesOf({ excludeFrom, exclude }, signal);
+  const isExcluded = await excludesOf(context, root, { excludeFrom, exclude });
   return ENTRIES.filter((entry) => !isExcluded(entry, statSync(`${dir}/tree/${entry}`).isDirectory()));
 }
 
@@ -74,4 +79,28 @@ test("a line that would silently match nothing is refused, with its place", asyn
     await assert.rejects(takenBy(write(`- .env\n${line}\n`)), /rules0, line 2: .* Nothing was done/, line);
   await assert.rejects(takenBy(write("P /up/\n")), /filter rule of rsync/);
   await takenBy(write("P\\ /up\nshow notes.txt\n\\- a\n"));
+});
+
+test("no line of a .gitignore is refused, and the name Icon of macOS matches in both spellings", async () => {
+  for (const icon of ["Icon\r\r", "Icon[\r]"]) {
+    const lines = ["*.o", "!", "!keep.o", "up/***", "./a/*", "../b", "P /c", "[z-a]", "[[:odd:]]", "gr\xfcn", icon, ""];
+    writeFileSync(`${dir}/.gitignore`, lines.join("\n"), "latin1");
+    const isExcluded = await excludesOf(context, root, { excludeFrom: [`${dir}/.gitignore`], deleteExtra: true });
+    const excluded = ["c.o", "up/p", "a/b", "z", "gr\ufffdFC\ufffdn", "Icon\ufffd0D\ufffd"];
+    assert.deepEqual(
+      [...excluded, "keep.o", "b", "Icon"].filter((each) => isExcluded(each, false)),
+      excluded,
+    );
+  }
+});
+
+test("a line of another tool is named, and refused by a restore that deletes", async () => {
+  const lines = ["~/up", "$HOME/up", "sh:up", "(?i)up", "^up$", "*.{a,b}", "a\\b", '"up"', "up # why", " up", "../up"];
+  for (const line of [...lines, `${dir}/tree/up`]) {
+    warnings.length = 0;
+    const excludeFrom = write(`$RECYCLE.BIN/\n~$*\n\\#*\\#\n/tmp/a\n${line}\n`);
+    await takenBy(excludeFrom);
+    assert.match(warnings.join("\n"), /^Warning: .*line 5: .*$/, line);
+    await assert.rejects(excludesOf(context, root, { excludeFrom, deleteExtra: true }), /line 5: .* Nothing was done/);
+  }
 });

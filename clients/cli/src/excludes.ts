@@ -1,70 +1,137 @@
 import { type IsExcluded, NONE_EXCLUDED } from "@safefile/client/internal/sync/excluded";
-import { comparable } from "#services/model/spelling.js";
+import { Gitignore, isTooLong } from "#services/model/gitignore.js";
+import { comparable, rawTextOf, spelled } from "#services/model/spelling.js";
 import { CliError, EXIT } from "./failure.js";
-import { ignore } from "./late-packages.js";
+import { fromHostPath, type PatternRoot, whyForeign } from "./foreign-patterns.js";
 import { readContent } from "./local-content.js";
 import { sourceName } from "./local-source.js";
+import type { Output } from "./output.js";
 import { isFilterRule, isOfRsync, ruleOf, translated } from "./rsync-patterns.js";
 import { textOf } from "./text.js";
 
 export interface ExcludeFlags {
   readonly exclude?: readonly string[];
   readonly excludeFrom?: readonly string[];
+  readonly delete?: boolean;
+  readonly deleteExtra?: boolean;
+}
+
+interface Context {
+  readonly signal: AbortSignal;
+  readonly output: Pick<Output, "doubt">;
 }
 
 /** A line of an exclude file, or an option. `origin` says where it stands. */
 interface Line {
   readonly text: string;
   readonly origin: string;
+  /** Its file is named as git's own are. No line of such a file is refused. */
+  readonly isOfGit?: boolean;
 }
 
+const OUTSIDE = "can match nothing: patterns count from the root of the tree, which is written /";
+const OPTION = "--exclude";
+/** A lone CR ends a line, too, except in the two spellings of the name `Icon\r` of macOS. */
+const LINE_END = /\r?\n|\r(?!\r?\]|(?<=Icon\r)\r\n)/;
+
 /** The matcher of the patterns that `flags` give. */
-export const excludesOf = async (flags: ExcludeFlags, signal: AbortSignal): Promise<IsExcluded> =>
-  matcherOf(await patternsOf(flags, signal));
+export const excludesOf = async (context: Context, root: PatternRoot, flags: ExcludeFlags): Promise<IsExcluded> =>
+  matcherOf(await patternsOf(context, root, flags));
 
 /** For patterns in the syntax of .gitignore. The last one that matches decides. */
 export function matcherOf(patterns: readonly string[]): IsExcluded {
   if (patterns.length === 0) return NONE_EXCLUDED;
-  // The library would refuse names such as "...".
-  const rules = ignore()({ ignorecase: false, allowRelativePaths: true }).add(patterns.map(comparable));
-  return (relative, isDirectory) => rules.ignores(comparable(isDirectory ? `${relative}/` : relative));
+  const rules = new Gitignore(patterns.map(comparable).join("\n"));
+  return (relative, isDirectory) => rules.has(comparable(relative), isDirectory);
 }
 
 /**
  * Reads files of git and of rsync, and the options, as one list in the syntax of .gitignore: in NFC, and without comments.
- * The patterns of files come first.
+ * The patterns of files come first. It warns on stderr of each line that does something else than it seems.
  */
 export async function patternsOf(
-  { exclude = [], excludeFrom = [] }: ExcludeFlags,
-  signal: AbortSignal,
+  { signal, output }: Context,
+  root: PatternRoot,
+  flags: ExcludeFlags,
 ): Promise<string[]> {
+  const { exclude = [], excludeFrom = [] } = flags;
+  const warn = (sentence: string): void => output.doubt(root.path, `Warning: ${sentence}.`);
   const files: Line[][] = [];
-  for (const file of excludeFrom) files.push(linesIn(await readContent(file, signal), sourceName(file)));
-  const options = exclude.map((text) => ({ text, origin: "--exclude" }));
+  for (const file of excludeFrom) {
+    const isOfGit = /(\.gitignore|\binfo\/exclude|\bgit\/ignore)$/.test(file);
+    files.push(linesIn(await readContent(file, signal), sourceName(file)).map((line) => ({ ...line, isOfGit })));
+  }
+  const options: Line[] = exclude.map((text) => ({ text, origin: OPTION }));
   for (const { text } of options)
     if (text.startsWith("#")) refuse(`--exclude ${text} would be a comment: write \\${text}`);
-  return [...patternsIn(files), ...patternsIn(options.map((line) => [line]))].map((each) => each.normalize("NFC"));
+
+  for (const line of [...files.flat(), ...options]) {
+    const { pattern } = ruleOf(line.text.replace(/^!/, ""));
+    const grave = whyUseless(pattern, root);
+    const why = grave ?? whyForeign(pattern);
+    if (!why || line.text.startsWith(";")) continue;
+    const sentence = `${line.origin} ${spelled(line.text).slice(0, 200)} ${why}`;
+    // The line may be meant to keep files from being deleted.
+    const mayDelete = flags.deleteExtra || (flags.delete && grave);
+    if (mayDelete && !line.isOfGit) refuse(sentence);
+    warn(sentence);
+  }
+  return [
+    ...patternsIn(files, warn),
+    ...patternsIn(
+      options.map((line) => [line]),
+      warn,
+    ),
+  ]
+    .map((each) => (isWellFormed(each) ? each.normalize("NFC") : spelled(each)))
+    .filter((each) => {
+      if (isTooLong(each))
+        (flags.delete || flags.deleteExtra ? refuse : warn)(`${each.slice(0, 60)}… is too long to apply`);
+      return !isTooLong(each);
+    });
 }
+
+const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text);
+
+/** Why a pattern will not match what its writer expects, in any syntax. */
+function whyUseless(pattern: string, root: PatternRoot): string | undefined {
+  if (/^\.\.\/|^\.\/[/*]*$/.test(pattern)) return OUTSIDE;
+  if (!isWellFormed(pattern)) return "is not in UTF-8, and matches only names with the same bytes";
+  const meant = fromHostPath(pattern, root);
+  return meant && hostPathAdvice(meant);
+}
+
+export const hostPathAdvice = (meant: string): string =>
+  `does not match that path of this host, since patterns count from the root of the tree: write ${meant}`;
 
 /** Each of `lists` is written for git or for rsync. All rules of rsync are one list, as they are for rsync. */
-function patternsIn(lists: readonly (readonly Line[])[]): string[] {
-  const forRsync = lists.filter((lines) => lines.some(({ text }) => isOfRsync(text)));
+function patternsIn(lists: readonly (readonly Line[])[], warn: (sentence: string) => void): string[] {
+  const forRsync = lists.filter(isForRsync);
   const forGit = lists.filter((lines) => !forRsync.includes(lines));
-  return [...forGit.flat().map(ofGit), ...ofRsync(forRsync.flat())];
+  return [...forGit.flat().map((line) => ofGit(line, warn)), ...ofRsync(forRsync.flat())];
 }
 
+/** A file with git's name needs more than a stray line to count as one of rsync. */
+const isForRsync = (lines: readonly Line[]): boolean =>
+  lines[0]?.isOfGit ? lines.every(({ text }) => /^[-+] \S/.test(text)) : lines.some(({ text }) => isOfRsync(text));
+
 function linesIn(bytes: Buffer, name: string): Line[] {
-  // Neither git nor rsync decodes a comment, so old files have them in any encoding. UTF-16 has zero bytes.
-  const plain = bytes.includes(0) ? bytes : Buffer.from(bytes.toString("latin1").replace(/^#.*/gm, ""), "latin1");
-  return textOf(plain, name)
-    .split(/\r\n|\r|\n/)
+  // Neither git nor rsync decodes a file. UTF-16 has zero bytes.
+  return (bytes.includes(0) ? textOf(bytes, name) : rawTextOf(bytes))
+    .split(LINE_END)
     .map((text, at) => ({ text: text.replace(/^\ufeff/, ""), origin: `${name}, line ${at + 1}:` }))
     .filter(({ text }) => text.trim() !== "" && !text.startsWith("#"));
 }
 
-function ofGit(line: Line): string {
-  check(line, line.text.replace(/^!/, ""));
-  return line.text;
+function ofGit(line: Line, warn: (sentence: string) => void): string {
+  const { text, origin, isOfGit } = line;
+  // `./a` is how tar names a path, and `- a` how rsync does.
+  const meant = origin === OPTION ? text : text.replace(/^- (?=\S)/, "").replace(/^(!?)\.(?=\/+[^/*]|\/\*[^/*])/, "$1");
+  if (meant !== text) warn(`${origin} ${text} would match nothing in git, and is read as ${meant}`);
+  else if (isOfGit && (isFilterRule(text) || text.startsWith("+ ")))
+    warn(`${origin} ${text} is a rule of rsync, and is read as a name`);
+  else if (origin === OPTION || isFilterRule(text)) check(line, text.replace(/^!/, ""));
+  return meant;
 }
 
 /** In rsync the first rule that matches decides, and `!` drops the rules before it. */
@@ -86,8 +153,7 @@ function ofRsync(lines: readonly Line[]): string[] {
 
 /** With --delete, a pattern that silently matches nothing would cost the files that it was meant to protect. */
 function check({ text, origin }: Line, pattern: string): void {
-  if (/^\.\.?\//.test(pattern))
-    refuse(`${origin} ${text} can match nothing: patterns count from the root of the tree, which is written /`);
+  if (/^\.\.?\//.test(pattern)) refuse(`${origin} ${text} ${OUTSIDE}`);
   if (/^( |$)/.test(pattern) && pattern !== text)
     refuse(`${origin} ${text} can match nothing: it needs a pattern, without a space too many before it`);
   if (isFilterRule(text))

@@ -4,5 +4,4 @@ import { createRequire } from "node:module";
 const load = (name: string) => createRequire(import.meta.url)(name);
 
 export const cliProgress = (): typeof import("cli-progress") => load("cli-progress");
-export const ignore = (): typeof import("ignore") => load("ignore");
 export const jsonc = (): typeof import("jsonc-parser") => load("jsonc-parser");

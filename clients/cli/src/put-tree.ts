@@ -29,7 +29,7 @@ export async function putTree(
   const { output, signal } = context;
   const tree = await walkLocal(local, signal, {
     links: options.links,
-    isExcluded: await excludesOf(options, signal),
+    isExcluded: await excludesOf(context, { path: target, local }, options),
     isComposed: composedIn(context.client, target, signal),
   });
   const report = new PutReport(context, tree, options.dryRun ?? false);

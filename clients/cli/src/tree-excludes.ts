@@ -1,8 +1,9 @@
 /** The excludes of the commands whose tree the service walks: capture, status, snapshot, restore, undo and export. */
 import { SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
-import { type ExcludeFlags, patternsOf } from "./excludes.js";
+import { type ExcludeFlags, hostPathAdvice, patternsOf } from "./excludes.js";
 import { CliError, EXIT } from "./failure.js";
+import { fromHostPath } from "./foreign-patterns.js";
 import { shellWord, shownName } from "./names.js";
 
 /** Begins an entry of `exclude` that has the lines of a .gitignore. */
@@ -16,9 +17,13 @@ export const gitignoreOf = (patterns: readonly string[]): string[] =>
 export async function treeExcludes(
   { client, output, signal }: CommandContext,
   path: string,
-  { exclude: globs = [], excludeFrom = [] }: ExcludeFlags,
+  { exclude: globs = [], ...flags }: ExcludeFlags,
 ): Promise<string[]> {
-  const patterns = await patternsOf({ excludeFrom }, signal);
+  for (const glob of flags.deleteExtra ? globs : []) {
+    const meant = fromHostPath(glob, { path });
+    if (meant) throw new CliError(`--exclude ${glob} ${hostPathAdvice(meant)}. Nothing was done.`, EXIT.usage);
+  }
+  const patterns = await patternsOf({ output, signal }, { path }, flags);
   const exclude = [...globs, ...gitignoreOf(patterns)];
   if (exclude.length === 0) return exclude;
   const warnings = await client.captures.checkExcludes(path, exclude, { signal }).catch((error: unknown) => {

@@ -6,7 +6,7 @@ import { CAPTURES, type CaptureRequest, type CaptureView, type JobProgress, NO_C
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { parseExclude } from "../../model/exclude.js";
+import { parseExclude, plainExclude } from "../../model/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
@@ -19,7 +19,7 @@ export const captureFollowedBy =
 
 /** Without the excludes of a schedule further up, unless the caller may see that. */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
-  exclude.filter((entry) => {
+  exclude.map(plainExclude).filter((entry) => {
     const { tree } = parseExclude(entry);
     return tree === undefined || rights.mayReadAll(tree);
   });
@@ -71,7 +71,7 @@ export const toListed = (volume: string, { job, status }: CaptureView, rights: R
 export const toSchedule = ({ request, intervalMs, updateTimeMs }: Schedule, lastCapture?: v1.Capture) =>
   create(v1.CaptureScheduleSchema, {
     path: request.path,
-    exclude: [...request.exclude],
+    exclude: request.exclude.map(plainExclude),
     interval: durationFromMs(intervalMs),
     identity: request.identity,
     updateTime: timestampFromMs(updateTimeMs),

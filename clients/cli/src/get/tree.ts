@@ -32,7 +32,7 @@ export async function getTree(
   const { signal } = context;
   const { links = false, keepTimes = false } = options;
   const view = viewOf(context, options);
-  const patterns = await patternsOf(options, signal);
+  const patterns = await patternsOf(context, { path: from, local }, options);
   const [top, isPlain] = await Promise.all([topOf(view, from), hasNoDoubts(context, options)]);
   // A new directory gets the mode of the tree, less the umask. A person who names one that exists has chosen its rights.
   const isDirectory = top?.type === FileType.DIRECTORY;

@@ -16,7 +16,7 @@ export interface DeployFlags extends ExcludeFlags, Omit<TransferFlags, "requestI
 /** `deploy LOCAL PATH` */
 export async function deploy(context: CommandContext, local: string, typed: string, flags: DeployFlags): Promise<void> {
   const path = filePath(typed);
-  const isExcluded = await excludesOf(flags, context.signal);
+  const isExcluded = await excludesOf(context, { path, local }, flags);
   const options = { ...flags, ...observed(context), labels: flags.label, isExcluded };
   const { client, output } = context;
   const deployed = await library.deploy(client, local, path, options).catch((error: unknown) => {

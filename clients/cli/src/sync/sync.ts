@@ -17,7 +17,7 @@ export interface SyncFlags extends ExcludeFlags, TransferFlags, ReportFlags {
 /** `sync LOCAL PATH` */
 export async function sync(context: CommandContext, local: string, typed: string, flags: SyncFlags): Promise<void> {
   const root = volumePath(typed);
-  const isExcluded = await excludesOf(flags, context.signal);
+  const isExcluded = await excludesOf(context, { path: root, local }, flags);
   const options = { ...flags, ...observed(context), labels: flags.label, isExcluded };
   const { summary, leftOut, hasInvalidName } = await library.sync(context.client, local, root, options).then(
     (summary) => ({ summary, leftOut: [], hasInvalidName: false }),

@@ -1005,7 +1005,8 @@ export type SetCaptureScheduleRequest = Message<"safefile.v1.SetCaptureScheduleR
   path: string;
 
   /**
-   * As in StartCaptureRequest, and at most 16 KiB in all. Captures, snapshots and GetStatus of the tree use them, too.
+   * As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore counts by its compressed size.
+   * Captures, snapshots and GetStatus of the tree use them, too.
    *
    * @generated from field: repeated string exclude = 3;
    */

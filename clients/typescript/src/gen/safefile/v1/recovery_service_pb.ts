@@ -768,7 +768,8 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
    * An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-   * to 16 KiB. Version 0.3.0 refuses it.
+   * to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
+   * deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
    *
    * @generated from field: repeated string exclude = 8;
    */
