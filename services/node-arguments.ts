@@ -1,6 +1,11 @@
 import { fileURLToPath } from "node:url";
+import { getHeapStatistics } from "node:v8";
+import { budgetBytesOf } from "./memory/governor.js";
 
 const here = (file: string): URL => new URL(file, import.meta.url);
+
+/** The limit that V8 reports includes the young generation, by default up to this size. */
+const YOUNG_BYTES_MAX = 192 * 2 ** 20;
 
 /** Arguments of `node` for a process that moves many buffers. */
 export const HEAP_ARGUMENTS: readonly string[] = [
@@ -30,6 +35,14 @@ export const NODE_ARGUMENTS: readonly string[] = [
   "--import",
   here("./monitoring/telemetry/register.js").href,
 ];
+
+/** The argument that lets the heap hold the whole budget, if V8's own choice is smaller. One in NODE_OPTIONS stays. */
+export function heapLimitFor({ memoryBytesMax }: { readonly memoryBytesMax?: number | undefined }): string[] {
+  const budgetBytes = budgetBytesOf(memoryBytesMax);
+  if (/--max.old.space.size/.test(process.env.NODE_OPTIONS ?? "")) return [];
+  const isEnough = budgetBytes + YOUNG_BYTES_MAX <= getHeapStatistics().heap_size_limit;
+  return isEnough ? [] : [`--max-old-space-size=${Math.ceil(budgetBytes / 2 ** 20)}`];
+}
 
 /** The variables that go with NODE_ARGUMENTS. glibc and telemetry start before the replica reads its file of settings. */
 export const nodeVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) => ({

@@ -39,6 +39,7 @@ const EXTERNAL = [
   "tinypool",
   // Only a replica with a mirror in S3 loads it, and it would slow every build.
   "@aws-sdk/client-s3",
+  "@smithy/node-http-handler",
 ];
 
 async function keepPreloadedOutside(): Promise<Plugin> {

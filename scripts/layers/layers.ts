@@ -54,11 +54,20 @@ export const DOORS: readonly { readonly module: RegExp; readonly through: readon
   { module: /^@opentelemetry\//, through: ["monitoring/telemetry"] },
   { module: /^ioredis$/, through: ["redis", "locks/leases", "index/redis"] },
   { module: /^redlock$/, through: ["locks/leases"] },
-  { module: /^@aws-sdk\//, through: ["mirror/stores/s3-store.ts", "mirror/stores/s3-connection.ts"] },
-  // Only `volume` touches the served tree (I12). The others use settings, sockets, the console's pages, run files
-  // and the directory of a mirror.
+  { module: /^@(aws-sdk|smithy)\//, through: ["mirror/stores/s3-store.ts", "mirror/stores/s3-connection.ts"] },
+  // Only `volume` touches the served tree (I12). The others use settings, sockets, the console's pages, run files,
+  // the limits of cgroups and the directory of a mirror.
   {
     module: /^(node:fs(\/promises)?|koffi)$/,
-    through: ["volume", "config", "access/socket-file.ts", "api/web/assets.ts", "server", "run.ts", "mirror/stores"],
+    through: [
+      "volume",
+      "config",
+      "access/socket-file.ts",
+      "api/web/assets.ts",
+      "server",
+      "run.ts",
+      "mirror/stores",
+      "memory/cgroup.ts",
+    ],
   },
 ];

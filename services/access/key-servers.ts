@@ -1,8 +1,6 @@
-import { once } from "node:events";
-import type { IncomingMessage } from "node:http";
-import { get } from "node:https";
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
 import { trusting } from "../config/pem.js";
+import { exchange } from "../config/proxy.js";
 import { CredentialsUncheckedError } from "../errors/index.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { SingleFlight } from "../model/serial.js";
@@ -124,17 +122,14 @@ class KeyServer {
   }
 }
 
-async function download({ url, ca, token }: KeySource): Promise<string> {
+function download({ url, ca, token }: KeySource): Promise<string> {
   const headers = { accept: "application/jwk-set+json, application/json", "user-agent": "safefile" };
-  const request = get(url, {
+  const options = {
     headers: token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` },
     ...(ca && { ca: trusting(ca) }),
-    signal: AbortSignal.timeout(REQUEST_MS_MAX),
-  });
-  // Later errors also end the response.
-  request.on("error", () => undefined);
-  try {
-    const [response] = (await once(request, "response")) as [IncomingMessage];
+    msMax: REQUEST_MS_MAX,
+  };
+  return exchange(new URL(url), options, async (response) => {
     if (response.statusCode !== 200) throw new Error(problemOfStatus(response.statusCode ?? 0));
     const pieces: Buffer[] = [];
     let sizeBytes = 0;
@@ -144,9 +139,7 @@ async function download({ url, ca, token }: KeySource): Promise<string> {
       pieces.push(piece);
     }
     return new TextDecoder().decode(Buffer.concat(pieces));
-  } finally {
-    request.destroy();
-  }
+  });
 }
 
 function problemOfStatus(status: number): string {
@@ -159,6 +152,7 @@ function causeOf(error: unknown): string {
   const { code, message } = error as NodeJS.ErrnoException;
   if (code === undefined) return message;
   if (code === "ABORT_ERR") return `does not answer within ${REQUEST_MS_MAX} ms`;
+  if (code === "ERR_PROXY_TUNNEL") return "is not reached through HTTPS_PROXY: allow it there, or add it to NO_PROXY";
   if (/CERT|^UNABLE_TO_/.test(code))
     return `has a certificate that is not trusted (${code}): keysCaFile names its authority`;
   return `cannot be reached (${code})`;

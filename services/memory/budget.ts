@@ -35,6 +35,8 @@ export class Budget {
    * keeps a large tree from being restored.
    */
   readonly headroom = { bytesMax: 0, usedBytes: 0 };
+  /** V8 ends the process at this size. It is below the budget only where Node was started without `heapLimitFor`. */
+  heapBytesMax = Number.POSITIVE_INFINITY;
   private workBytes = 0;
   /** Weak, for a budget that no governor looks at. */
   private readonly caches = new Set<WeakRef<Shrinking>>();
@@ -50,7 +52,8 @@ export class Budget {
 
   /** What work and caches may take together. */
   get roomBytes(): number {
-    return Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, ROOM_MIN * this.bytesMax);
+    const roomBytes = Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, ROOM_MIN * this.bytesMax);
+    return Math.min(roomBytes, PLANNED * this.heapBytesMax);
   }
 
   /** What calls may take of that. Background work always finds the rest. */

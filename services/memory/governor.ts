@@ -9,6 +9,7 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { type Budget, MEMORY_BYTES_DEFAULT, PLANNED } from "./budget.js";
+import { cgroupLimitBytes } from "./cgroup.js";
 
 const TIGHT = 3 / 4;
 /** By how many percent the heap may grow between two collections. With half, a write takes a fifth more CPU time. */
@@ -20,11 +21,9 @@ const REST_MS_MIN = 1_000;
 /** A cgroup also counts the kernel's memory, and the processes that the replica starts. */
 const OF_CGROUP = 0.9;
 
-/** The setting, or less in a smaller cgroup. Without a cgroup's limit, Node reports 0 or a huge number. */
-export const budgetBytesOf = (
-  memoryBytesMax = MEMORY_BYTES_DEFAULT,
-  cgroupBytes = process.constrainedMemory(),
-): number => Math.min(memoryBytesMax, Math.floor(OF_CGROUP * cgroupBytes) || memoryBytesMax);
+/** The setting, or less in a smaller cgroup. */
+export const budgetBytesOf = (memoryBytesMax = MEMORY_BYTES_DEFAULT, cgroupBytes = cgroupLimitBytes()): number =>
+  Math.min(memoryBytesMax, Math.floor(OF_CGROUP * cgroupBytes) || memoryBytesMax);
 
 /** What the governor measures and moves. */
 export interface Runtime {
@@ -74,7 +73,8 @@ export class Governor {
 /** Sets the budget of this process. The scheduler lets the governor look ten times a second. */
 export function governorOf(budget: Budget, memoryBytesMax: number | undefined, trim: Runtime["trim"]): Governor {
   budget.bytesMax = budgetBytesOf(memoryBytesMax);
-  const ceilingBytes = budgetBytesOf(memoryBytesMax ?? Math.min(totalmem() / 2, getHeapStatistics().heap_size_limit));
+  budget.heapBytesMax = getHeapStatistics().heap_size_limit;
+  const ceilingBytes = budgetBytesOf(memoryBytesMax ?? Math.min(totalmem() / 2, budget.heapBytesMax));
   budget.headroom.bytesMax = Math.max(0, Math.floor(PLANNED * (ceilingBytes - budget.bytesMax)));
   return new Governor(budget, {
     usage: () => process.memoryUsage(),

@@ -7,7 +7,7 @@ import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import type { DevOptions } from "./dev.js";
 import { StartError } from "./start-error.js";
 
@@ -75,7 +75,7 @@ export const program: Command = new Command("safefile-server")
 async function serve(directory: string | undefined, options: Options): Promise<void> {
   const config = settings(directory, options);
   Object.assign(env, nodeVariables(config));
-  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN);
   const { serveEmbedded } = await import("./embedded.js");
   await serveEmbedded(config);
 }
@@ -162,8 +162,8 @@ program
   .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
   .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
-    readSettings(directory, program.opts());
-    become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
+    const config = readSettings(directory, program.opts());
+    become(...HEAP_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN, "rebuild", JSON.stringify(request));
   });
 
 /** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */

@@ -8,7 +8,7 @@ import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
-import { NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import { heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import { isFull } from "../volume/spending.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";
@@ -252,7 +252,7 @@ class Supervisor {
     if (this.#stopping) return;
     const { config, dev } = this.run;
     const url = `redis://:${this.#password}@127.0.0.1:${this.#redisPort}`;
-    const child = spawn(process.execPath, [...NODE_ARGUMENTS, REPLICA_MAIN], {
+    const child = spawn(process.execPath, [...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN], {
       // In its own process group: `stop` sends the signal, and a second one would end the replica at once.
       detached: true,
       stdio: ["ignore", "pipe", "inherit"],

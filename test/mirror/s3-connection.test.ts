@@ -5,6 +5,7 @@ import { openStore } from "../../services/mirror/stores/open-store.js";
 import { listOf } from "../history/packs/shelf.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { namedLocally } from "../support/environment-proxy.js";
 import { errorOf, FakeS3 } from "./fake-s3.js";
 import { bytesIn, chunksOf } from "./store-contract.js";
 
@@ -24,21 +25,22 @@ test("small and large puts go through the proxy of the environment, unless NO_PR
   const { cleanup, open, s3 } = await setUp(t);
   const proxy = await FakeS3.start(cleanup);
   process.env.HTTP_PROXY = proxy.endpoint.replace("http://", "");
-  const store = await open(s3.url);
+  const url = namedLocally(t, s3.url);
+  const store = await open(url);
   for (const sizeBytes of [1, 3 * MIB]) await store.put(`packs/${sizeBytes}`, chunksOf(Buffer.alloc(sizeBytes)));
   assert.deepEqual([proxy.objects.size, s3.objects.size], [2, 0]);
-  process.env.NO_PROXY = "127.0.0.1";
-  await (await open(s3.url)).put("packs/direct", chunksOf(Buffer.from("a")));
+  process.env.NO_PROXY = "corp.test";
+  await (await open(url)).put("packs/direct", chunksOf(Buffer.from("a")));
   assert.deepEqual([proxy.objects.size, s3.objects.size], [2, 1]);
 });
 
 test("HTTPS goes through a tunnel, and no error shows the password of the proxy", async (t) => {
   const { cleanup, open, s3 } = await setUp(t);
   const proxy = await FakeS3.start(cleanup);
-  const url = s3.url.replace("http:", "https:");
+  const url = namedLocally(t, s3.url).replace("http:", "https:");
   process.env.HTTPS_PROXY = proxy.endpoint.replace("//", "//user:canary@");
   await assert.rejects(listOf((await open(url)).list("packs")), /^(?!.*canary).*407/);
-  assert.equal(proxy.tunnels[0], s3.endpoint.replace("http://", ""));
+  assert.equal(proxy.tunnels[0], s3.endpoint.replace("http://127.0.0.1", "server.corp.test"));
   process.env.HTTPS_PROXY = proxy.endpoint.replace("http://", "socks5://user:canary@");
   await assert.rejects(listOf((await open(url)).list("packs")), /^(?!.*canary).*HTTPS_PROXY must have the form/);
 });
@@ -70,4 +72,20 @@ test("a 200 without a result is neither a put nor a file", async (t) => {
   s3.onRequest = () => [200, "<html><body>Please log in</body></html>"];
   await assert.rejects(store.put("packs/small", chunksOf(Buffer.from("a"))), wrong);
   await assert.rejects(bytesIn(store, "packs/small"), wrong);
+});
+
+test("unfinished uploads go also where only a listing without a prefix shows them, as in MinIO", async (t) => {
+  const { open, s3 } = await setUp(t);
+  const uploads = ["packs/a", "foreign"].map((key) => `<Upload><Key>${key}</Key><UploadId>1</UploadId></Upload>`);
+  const aborted: string[] = [];
+  s3.onRequest = ({ method, url = "" }) => {
+    if (method !== "DELETE") return [200, `<Result>${url.includes("prefix=") ? "" : uploads.join("")}</Result>`];
+    aborted.push(url.split("?")[0]!);
+    return [204];
+  };
+  const store = await open(s3.url);
+  await store.removeDrafts(Date.now());
+  assert.deepEqual(aborted, ["/bucket/packs/a"]);
+  s3.onRequest = ({ url = "" }) => (url.includes("prefix=") ? undefined : [403, errorOf("AccessDenied")]);
+  await store.removeDrafts(Date.now());
 });

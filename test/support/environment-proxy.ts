@@ -1,4 +1,6 @@
+import dns from "node:dns";
 import { createServer } from "node:net";
+import type { TestContext } from "node:test";
 import type { Cleanup } from "./cleanup.js";
 
 const VARIABLES = ["http_proxy", "https_proxy", "grpc_proxy", "all_proxy"];
@@ -39,4 +41,11 @@ export class EnvironmentProxy {
       JAVA_TOOL_OPTIONS: [...java, "-Dhttp.nonProxyHosts="].join(" "),
     };
   }
+}
+
+/** Gives a server on loopback a name, since loopback is never proxied. In this test, all names lead to loopback. */
+export function namedLocally(t: TestContext, url: string): string {
+  const { lookup } = dns;
+  t.mock.method(dns, "lookup", (_: string, ...rest: unknown[]) => Reflect.apply(lookup, dns, ["127.0.0.1", ...rest]));
+  return url.replace("127.0.0.1", "server.corp.test");
 }

@@ -1,7 +1,7 @@
-import { Agent as HttpAgent } from "node:http";
-import { Agent as HttpsAgent } from "node:https";
 import { S3Client, S3ServiceException } from "@aws-sdk/client-s3";
+import { NodeHttpHandler } from "@smithy/node-http-handler";
 import type { S3Location } from "../../config/mirror-url.js";
+import { agentFor } from "../../config/proxy.js";
 import { abandoning } from "../../model/waiting.js";
 import { type Doing, MirrorStoreError } from "./store.js";
 
@@ -16,10 +16,31 @@ const OLD_TOKEN = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 
 export type Request<T> = (client: S3Client, options: { abortSignal?: AbortSignal }) => Promise<T>;
 
+/** The client calls the bucket's region and STS, and NO_PROXY may name only one of them. */
+class HandlerByServer extends NodeHttpHandler {
+  private readonly handlers = new Map<string, NodeHttpHandler>();
+
+  override async handle(...call: Parameters<NodeHttpHandler["handle"]>) {
+    const [{ protocol, hostname, port }] = call;
+    const origin = `${protocol}//${hostname}${port ? `:${port}` : ""}`;
+    if (!this.handlers.has(origin)) {
+      // An agent, not its options: for a large put the handler would make an agent of its own, without the proxy.
+      const agent = agentFor(new URL(origin), { keepAlive: true, maxSockets: SOCKETS_MAX });
+      const limits = { connectionTimeout: CONNECT_MS_MAX, socketTimeout: SILENT_MS_MAX };
+      this.handlers.set(origin, new NodeHttpHandler({ ...limits, httpAgent: agent, httpsAgent: agent }));
+    }
+    return await this.handlers.get(origin)!.handle(...call);
+  }
+
+  override destroy(): void {
+    for (const handler of this.handlers.values()) handler.destroy();
+  }
+}
+
 /** The way to a server of S3: through the proxy of the environment, and with credentials that may change. */
 export class S3Connection {
   private client: S3Client | undefined;
-  private agents: { readonly httpAgent: HttpAgent; readonly httpsAgent: HttpsAgent } | undefined;
+  private readonly handler = new HandlerByServer();
 
   constructor(private readonly location: S3Location) {}
 
@@ -37,7 +58,7 @@ export class S3Connection {
   }
 
   close(): void {
-    for (const agent of Object.values(this.agents ?? {})) agent.destroy();
+    this.handler.destroy();
   }
 
   /** A client keeps keys without an expiry for good. After a refusal, a new one reads their file again. */
@@ -60,11 +81,6 @@ export class S3Connection {
     const isOtherServer = Boolean(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL);
     // The client does not read AWS_DEFAULT_REGION. A signature needs a region, also for a server that has none.
     const region = location.region || AWS_REGION || AWS_DEFAULT_REGION || (isOtherServer ? "us-east-1" : undefined);
-    // Agents, not their options: for a large put the client would make an agent of its own, without the proxy.
-    this.agents ??= {
-      httpAgent: new HttpAgent(agentOptions("http_proxy", endpoint?.startsWith("https:") !== true)),
-      httpsAgent: new HttpsAgent(agentOptions("https_proxy", true)),
-    };
     return new S3Client({
       ...(endpoint && { endpoint }),
       ...(region && { region }),
@@ -76,20 +92,9 @@ export class S3Connection {
       // Many other servers refuse the newer checksums. All know Content-MD5, which Object Lock accepts, too.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
-      requestHandler: { connectionTimeout: CONNECT_MS_MAX, socketTimeout: SILENT_MS_MAX, ...this.agents },
+      requestHandler: this.handler,
     });
   }
-}
-
-/** Node would pass by a proxy without a scheme, which other tools take for HTTP, and would quote a wrong one with its password. */
-function agentOptions(name: "http_proxy" | "https_proxy", isUsed: boolean) {
-  const [proxy, no_proxy] = [name, "no_proxy"].map((each) => process.env[each] || process.env[each.toUpperCase()]);
-  const options = { keepAlive: true, maxSockets: SOCKETS_MAX };
-  if (!proxy || !isUsed) return options;
-  const url = URL.parse(proxy.includes("://") ? proxy : `http://${proxy}`);
-  if (!url || !/^https?:$/.test(url.protocol))
-    throw new Error(`${name.toUpperCase()} must have the form http://HOST:PORT or https://HOST:PORT`);
-  return { ...options, proxyEnv: { [name]: url.href, ...(no_proxy && { no_proxy }) } };
 }
 
 /** 0 where the server has not answered. */

@@ -205,9 +205,18 @@ export class S3Store implements MirrorStore {
     const call = this.connection.calls("cleaned", signal);
     const { bucket: Bucket, prefix } = this.location;
     // Other uploads in the bucket are not the mirror's.
-    for (const directory of ["packs", "objects"]) {
-      const listing = new ListMultipartUploadsCommand({ Bucket, Prefix: `${prefix}${directory}/` });
-      for (const { Key, UploadId, Initiated } of (await call((s3, on) => s3.send(listing, on))).Uploads ?? []) {
+    const own = ["packs", "objects"].map((directory) => `${prefix}${directory}/`);
+    // MinIO takes a prefix for a whole key, and shows its uploads only without one. A policy may forbid that listing.
+    for (const Prefix of [...own, undefined]) {
+      const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
+      const listed = await call((s3, on) =>
+        s3.send(listing, on).catch((error: unknown) => {
+          if (Prefix || ![400, 403, 501].includes(statusOf(error))) throw error;
+          return undefined;
+        }),
+      );
+      for (const { Key, UploadId, Initiated } of listed?.Uploads ?? []) {
+        if (!Prefix && !own.some((each) => Key?.startsWith(each))) continue;
         if (Initiated && Initiated.getTime() >= beforeMs) continue;
         const command = new AbortMultipartUploadCommand({ Bucket, Key, UploadId });
         await call((s3, on) => s3.send(command, on).catch(unlessNamed("NoSuchUpload")));

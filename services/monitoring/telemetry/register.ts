@@ -71,6 +71,9 @@ async function start(): Promise<void> {
   const named =
     env.OTEL_SERVICE_NAME?.trim() || /(^|,)\s*service\.name\s*=\s*[^\s,]/.test(env.OTEL_RESOURCE_ATTRIBUTES ?? "");
 
+  const { routeCollector } = await import("./collector-proxy.js");
+  for (const signal of ["TRACES", "METRICS"] as const) if (exports(signal)) routeCollector(signal);
+
   // The hook must be registered before anything imports ioredis. It leaves all other modules alone.
   if (traces) register("@opentelemetry/instrumentation/hook.mjs", import.meta.url, { data: { include: ["ioredis"] } });
   const { NodeSDK } = await import("@opentelemetry/sdk-node");

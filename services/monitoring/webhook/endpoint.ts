@@ -1,5 +1,7 @@
 import { createHmac } from "node:crypto";
+import type { IncomingMessage } from "node:http";
 import { NamedFileError, type NamedFiles } from "../../config/named-files.js";
+import { exchange } from "../../config/proxy.js";
 import { VERSION } from "../../model/version.js";
 
 const REQUEST_MS_MAX = 15_000;
@@ -19,9 +21,9 @@ export interface Refusal {
   readonly pauseMs?: number;
 }
 
-function pauseMsOf({ status, headers }: Response): number {
+function pauseMsOf({ statusCode: status, headers }: IncomingMessage): number {
   if (status === 410) return Number.POSITIVE_INFINITY;
-  const after = headers.get("retry-after") ?? "";
+  const after = headers["retry-after"] ?? "";
   const pauseMs = /^\d+$/.test(after) ? 1_000 * Number(after) : Date.parse(after) - Date.now();
   return pauseMs > 0 ? Math.min(pauseMs, RETRY_AFTER_MS_MAX) : 0;
 }
@@ -64,7 +66,7 @@ export class Endpoint {
   async send(id: string, body: string): Promise<Refusal | undefined> {
     const timestamp = String(Math.floor(Date.now() / 1000));
     try {
-      const response = await fetch(this.url, {
+      const request = {
         method: "POST",
         headers: {
           "content-type": "application/json",
@@ -74,16 +76,18 @@ export class Endpoint {
           "webhook-signature": signatureOf(this.keys.value, id, timestamp, body),
         },
         body,
-        // Incidents name paths, so they go to the configured receiver alone.
-        redirect: "manual",
-        signal: AbortSignal.timeout(REQUEST_MS_MAX),
+        msMax: REQUEST_MS_MAX,
+      };
+      // No redirect is followed: incidents name paths, so they go to the configured receiver alone.
+      return await exchange(this.url, request, (response) => {
+        const { statusCode: status = 0 } = response;
+        return status >= 200 && status < 300
+          ? undefined
+          : { error: `HTTP status ${status}`, pauseMs: pauseMsOf(response) };
       });
-      await response.body?.cancel();
-      return response.ok ? undefined : { error: `HTTP status ${response.status}`, pauseMs: pauseMsOf(response) };
     } catch (error) {
-      const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException };
-      if (name === "TimeoutError") return { error: `no answer within ${REQUEST_MS_MAX} ms` };
-      return { error: cause?.code ?? cause?.message ?? name };
+      const { code, message } = error as NodeJS.ErrnoException;
+      return { error: code === "ABORT_ERR" ? `no answer within ${REQUEST_MS_MAX} ms` : (code ?? message) };
     }
   }
 }

@@ -1,0 +1,70 @@
+/** The one rule on proxies for a replica's calls: to S3, the webhook, issuers of tokens and collectors of OTLP. */
+import { once } from "node:events";
+import http, { type IncomingMessage } from "node:http";
+import https, { type AgentOptions, type RequestOptions } from "node:https";
+import { BlockList, isIP } from "node:net";
+
+/** To a proxy, these would mean its own host. */
+const ALWAYS_DIRECT = "localhost,127.0.0.0/8,::1";
+
+/** The proxy for `url`; undefined for a direct connection. Throws if the variable that applies is malformed. */
+export function proxyFor(url: URL, env = process.env): URL | undefined {
+  const isSecure = url.protocol === "https:";
+  const name = isSecure ? "HTTPS_PROXY" : "HTTP_PROXY";
+  const [named, exceptions = ""] = [name, "NO_PROXY"].map((each) => env[each.toLowerCase()] || env[each]);
+  if (!named) return undefined;
+  const [host, port] = [bare(url.hostname), url.port || (isSecure ? "443" : "80")];
+  const entries = `${ALWAYS_DIRECT},${exceptions}`.toLowerCase().match(/[^\s,]+/g) ?? [];
+  if (entries.some((entry) => covers(entry, host, port))) return undefined;
+  // Node would pass by a proxy without a scheme, and would quote a malformed one with its password.
+  const proxy = URL.parse(named.includes("://") ? named : `http://${named}`);
+  if (proxy && /^https?:$/.test(proxy.protocol)) return proxy;
+  throw new Error(`${name} must have the form http://HOST:PORT or https://HOST:PORT`);
+}
+
+const bare = (host: string): string => host.replace(/^\[|[\].]$/g, "");
+
+/** An entry is `*`, a domain, an address, a network or a range of addresses. It may end with a port. */
+function covers(entry: string, host: string, port: string): boolean {
+  const [, named = entry, onlyPort = port] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
+  if (onlyPort !== port) return false;
+  if (named === "*") return true;
+  const version = isIP(host);
+  if (version === 0) return `.${host}`.endsWith(`.${bare(named).replace(/^\*?\./, "")}`);
+  const [first = "", sign, second = ""] = bare(named).split(/([/-])/);
+  const [family, addresses] = [version === 4 ? "ipv4" : "ipv6", new BlockList()] as const;
+  try {
+    if (sign === "/") addresses.addSubnet(first, Number.parseInt(second, 10), family);
+    else addresses.addRange(first, second || first, family);
+  } catch {
+    // The entry is a name, or of the other family.
+    return false;
+  }
+  return addresses.check(host, family);
+}
+
+/** An agent for the server of `url` alone. Throws as `proxyFor` does. */
+export function agentFor(url: URL, options: AgentOptions): http.Agent {
+  const proxy = proxyFor(url)?.href;
+  const proxyEnv = proxy ? { http_proxy: proxy, https_proxy: proxy } : {};
+  return new (url.protocol === "https:" ? https : http).Agent({ ...options, proxyEnv });
+}
+
+/** Makes one request, and follows no redirect. `msMax` includes `read`; after it the error has the code ABORT_ERR. */
+export async function exchange<T>(
+  url: URL,
+  { body, msMax, ...options }: RequestOptions & { readonly body?: string; readonly msMax: number },
+  read: (response: IncomingMessage) => T | Promise<T>,
+): Promise<T> {
+  const signal = AbortSignal.timeout(msMax);
+  // The signal does not close a tunnel that the proxy has not confirmed yet. The agent's timeout does.
+  const agent = agentFor(url, { timeout: 2 * msMax });
+  const request = (url.protocol === "https:" ? https : http).request(url, { ...options, agent, signal });
+  // Later errors also end the response.
+  request.on("error", () => undefined).end(body);
+  try {
+    return await read((await once(request, "response", { signal }))[0]);
+  } finally {
+    request.destroy();
+  }
+}

@@ -1,0 +1,50 @@
+/** Applies the rule on proxies to the exporters of OTLP. The SDK makes them itself, and takes no agent for them. */
+import http from "node:http";
+import https, { type RequestOptions } from "node:https";
+import { syncBuiltinESMExports } from "node:module";
+import { agentFor, proxyFor } from "../../config/proxy.js";
+
+const { env } = process;
+
+/** Must run before the SDK starts. */
+export function routeCollector(signal: "TRACES" | "METRICS"): void {
+  const setting = (name: string): string =>
+    env[`OTEL_EXPORTER_OTLP_${signal}_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim() || "";
+  const endpoint = setting("ENDPOINT") || "localhost";
+  const url = URL.parse(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
+  if (!url?.hostname) return;
+  try {
+    const proxy = proxyFor(url);
+    if (setting("PROTOCOL") === "grpc") routeGrpc(url, proxy);
+    else if (proxy) routeHttp(url);
+  } catch (error) {
+    process.emitWarning(`Telemetry is exported without the proxy: ${(error as Error).message}.`);
+  }
+}
+
+const hasOwnGrpcProxy = Boolean(env.grpc_proxy);
+
+/** gRPC prefers these two variables to the common ones, of which it knows only the small letters. */
+function routeGrpc({ hostname }: URL, proxy: URL | undefined): void {
+  if (hasOwnGrpcProxy) return;
+  if (proxy) env.grpc_proxy = proxy.href;
+  else env.no_grpc_proxy = [env.no_grpc_proxy, hostname.replace(/[[\]]/g, "")].filter(Boolean).join(",");
+}
+
+/** Replaces the agent of the requests to the collector, and keeps its certificates. Other requests pass unchanged. */
+function routeHttp(collector: URL): void {
+  const module = collector.protocol === "https:" ? https : http;
+  const agents = new WeakMap<object, http.Agent>();
+  module.request = new Proxy(module.request, {
+    apply(request, self, given: [unknown, RequestOptions | undefined]) {
+      const [url, options] = given;
+      const own = options?.agent as https.Agent | undefined;
+      if (url instanceof URL && url.origin === collector.origin && own && !own.options.proxyEnv) {
+        if (!agents.has(own)) agents.set(own, agentFor(url, own.options));
+        given[1] = { ...options, agent: agents.get(own) };
+      }
+      return Reflect.apply(request, self, given);
+    },
+  });
+  syncBuiltinESMExports();
+}
