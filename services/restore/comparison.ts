@@ -7,6 +7,7 @@ import type { FilePath } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { SourceRevision } from "../past/held.js";
 import { digestOf } from "../storage/objects/store.js";
+import { volumeUser } from "../volume/user.js";
 import { checkExpectedLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -148,7 +149,7 @@ export class Comparison {
     // The bits come back only at the file's own path, and only for its own user and group.
     const restored = { specialBits: source.path === live.path ? specialBitsFor(then, now.owner) : 0 };
     if (!sameSpecialBits(now, then) && !sameSpecialBits(now, restored)) return false;
-    return !isUnowned(then.owner, now.owner) || (process.geteuid?.() !== 0 && "unowned");
+    return !isUnowned(then.owner, now.owner) || (volumeUser().uid !== 0 && "unowned");
   }
 
   /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */

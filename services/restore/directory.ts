@@ -1,6 +1,7 @@
 import { sameDirectoryRights } from "../model/acl.js";
 import type { FileInfo } from "../model/file-info.js";
 import { rightsOf } from "../past/stored-rights.js";
+import { volumeUser } from "../volume/user.js";
 import type { Volume } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { StepChange } from "./step.js";
@@ -15,7 +16,7 @@ export async function hasRights(
   if (wanted.mode !== live.mode) return false;
   const now = then && (await volume.rights(live.path));
   if (!then || !now) return true;
-  return sameDirectoryRights(now, process.geteuid?.() === 0 ? then : { ...then, owner: now.owner });
+  return sameDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
 }
 
 /**

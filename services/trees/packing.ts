@@ -14,6 +14,7 @@ import type { PathChange } from "../model/record.js";
 import { digestOf, readHandle } from "../storage/objects/store.js";
 import { timeAfter } from "../storage/protocol/clock.js";
 import { outsideSinceMs } from "../storage/protocol/heads.js";
+import { cancellable } from "../volume/cancellation.js";
 import { succeeded } from "../volume/volume.js";
 import { readLive } from "../write/pipeline/filling.js";
 import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
@@ -171,7 +172,7 @@ export class Packing {
     await succeeded(volume.unlink(scratch), ["ENOENT"]);
     await using copy = await volume.create(scratch);
     await using live = await volume.locate(path);
-    await copy.copyFrom(live);
+    await cancellable(this.signal, () => copy.copyFrom(live));
     const { sizeBytes } = await copy.stat();
     const still = { ...content, sizeBytes, sha256: await digestOf(copy, sizeBytes, this.signal) };
     const added = await pack.addContent(still, () => readHandle(copy, 0, sizeBytes));

@@ -5,8 +5,9 @@ import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
+import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
-import { FilePermissions, isUnowned, own } from "../write/pipeline/rights.js";
+import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { Intents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
 
@@ -113,7 +114,7 @@ export class Places {
     if (!this.workplace) return { staged, mode, rights };
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);
-    if (parent.rights.setgid || !sameDirectoryRights(rights, PLAIN)) {
+    if (parent.rights.setgid || !sameDirectoryRights(rights, plainRights())) {
       // The kernel would hand a default ACL on to files that bring their own rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
       const { owner, setgid } = await volume.setRights(name, mode | OWN_BITS, first);
@@ -125,7 +126,7 @@ export class Places {
   }
 }
 
-const PLAIN: DirectoryRights = { owner: own(), setgid: false, acl: NO_ACL, defaultAcl: NO_ACL };
+const plainRights = (): DirectoryRights => ({ owner: volumeUser(), setgid: false, acl: NO_ACL, defaultAcl: NO_ACL });
 
 /** Most directories have the rights of their parent, and one object then serves them all (I14). */
 const shared = (rights: DirectoryRights, parent: Place): DirectoryRights =>

@@ -11,6 +11,7 @@ import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/path.js";
 import { readHandle } from "../storage/objects/store.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
+import { cancellable } from "../volume/cancellation.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
 import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Inspected, Stat } from "../volume/volume.js";
@@ -230,13 +231,14 @@ export class Staging {
     wanted: Attributes,
   ): Promise<{ bytes?: Uint8Array; sha256: Uint8Array; inspected: Inspected }> {
     const { volume, limits } = this.dependencies;
+    const inspect = (sizeBytes: number) => cancellable(this.operation.signal, () => handle.inspect(sizeBytes));
     if (given.live && given.sha256 && (given.sizeBytes ?? 0) > SMALL_BYTES_MAX) {
       await using live = await volume.locate(given.live);
-      await handle.copyFrom(live);
+      await cancellable(this.operation.signal, () => handle.copyFrom(live));
       // Another program may be appending to it.
       await handle.truncate(given.sizeBytes ?? 0);
       await handle.setAttributes(wanted);
-      return { sha256: given.sha256, inspected: await handle.inspect(given.sizeBytes ?? 0) };
+      return { sha256: given.sha256, inspected: await inspect(given.sizeBytes ?? 0) };
     }
     const digest = given.sha256 ? undefined : createHash("sha256");
     const { sizeBytes, held: bytes } = await pour(given.read(), handle, {
@@ -251,7 +253,7 @@ export class Staging {
     const sha256 = given.sha256 ?? (digest?.digest() as Buffer);
     if (bytes) return { bytes, sha256, inspected: await handle.fill(bytes, wanted) };
     await handle.setAttributes(wanted);
-    return { sha256, inspected: await handle.inspect(sizeBytes) };
+    return { sha256, inspected: await inspect(sizeBytes) };
   }
 
   private mtimeOf({ intent: { mtimeNs }, origin }: Unit): bigint {

@@ -3,6 +3,7 @@ import { hasCapability } from "./capabilities.js";
 import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
+import { volumeUser } from "./user.js";
 import { codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
@@ -105,6 +106,6 @@ function assertSameMount(
 
 function assertMovable(found: ExtendedStat, parent: ExtendedStat): void {
   if (found.isFrozen || parent.isFrozen) throw refused("EPERM", "immutable, or append-only");
-  const isOwner = hasCapability("FOWNER") || [found.uid, parent.uid].includes(process.geteuid?.() ?? 0);
+  const isOwner = hasCapability("FOWNER") || [found.uid, parent.uid].includes(volumeUser().uid);
   if (parent.isSticky && !isOwner) throw refused("EPERM", "another user's file, in a directory with the sticky bit");
 }

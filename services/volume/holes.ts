@@ -1,10 +1,10 @@
 /** Files with holes: ranges that read as zeros and take no space. The functions here keep them. */
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
-import { waitFor } from "../model/waiting.js";
-import { beginWriteBack } from "./native.js";
+import { throwIfCancelled } from "./cancellation.js";
+import { beginWriteBack, callInPool, libc } from "./native.js";
 import { counted } from "./pulse.js";
-import { codeOf, type Handle, succeeded } from "./volume.js";
+import { codeOf, type Handle, succeeded, unless } from "./volume.js";
 
 /** Most file systems allocate blocks of this size. */
 const BLOCK_BYTES = 4096;
@@ -12,7 +12,7 @@ const ZEROS = Buffer.alloc(BLOCK_BYTES);
 const PIECE_BYTES = 1024 * 1024;
 /** From this size on a copy takes long enough for the disk to work beside it. */
 const LARGE_BYTES = 32 * 1024 * 1024;
-const WRITE_BACK_MS = 20;
+const RANGE_BYTES = 16 * 1024 * 1024;
 /** Errors of the kernel where files cannot share blocks. */
 const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVAL"];
 
@@ -20,6 +20,10 @@ const [open, close] = [counted(promisify(fs.open)), counted(promisify(fs.close))
 const [read, write] = [counted(promisify(fs.read)), counted(promisify(fs.write))];
 const [stat, truncate] = [counted(promisify(fs.stat)), counted(promisify(fs.ftruncate))];
 const [copyFile, chmod] = [counted(promisify(fs.copyFile)), counted(promisify(fs.chmod))];
+const unlink = counted(promisify(fs.unlink));
+const copyRange = libc.func(
+  "int64_t copy_file_range(int from, void *at, int to, void *end, size_t size, uint32_t flags)",
+);
 
 /** Appends `bytes` to a file that ends at `position`. Blocks of zeros are left out, and become holes. */
 export async function appendWithHoles(
@@ -57,12 +61,14 @@ export function* dataIn(bytes: Uint8Array, position: number): Generator<readonly
  */
 export async function copyWithHoles(source: string, target: string | Buffer, flags: number): Promise<void> {
   const { size, blocks, mode } = await stat(source);
-  if (blocks * 512 >= size) return (size < LARGE_BYTES ? copyFile : copyLarge)(source, target, flags);
+  const isDense = blocks * 512 >= size;
+  if (isDense && size < LARGE_BYTES) return await copyFile(source, target, flags);
   const exclusive = flags & constants.COPYFILE_EXCL;
   try {
     return await copyFile(source, target, exclusive | constants.COPYFILE_FICLONE_FORCE);
   } catch (error) {
-    if (!NOT_SHARED.includes(codeOf(error) ?? "")) throw error;
+    // As in Node's own copy, any failure to share blocks leads to the next way, which meets a real obstacle again.
+    if (!isDense && !NOT_SHARED.includes(codeOf(error) ?? "")) throw error;
   }
   // The failed copy has left the mode of the source, which may forbid to write, at a target that it could not remove.
   if (!exclusive) await succeeded(chmod(target, 0o600), ["ENOENT"]);
@@ -71,9 +77,12 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
   try {
     const to = await open(target, made, mode);
     try {
-      await copyPieces(from, to, size);
-    } finally {
-      await close(to);
+      const copy = async () => await copyPieces(from, to, isDense ? await copyInKernel(from, to, size) : 0, size);
+      // A network file system may report a failed write-back at the close, and only once.
+      await copy().finally(() => close(to));
+    } catch (error) {
+      if (exclusive) await unlink(target).catch(() => undefined);
+      throw error;
     }
   } finally {
     // Nothing was written to it, so nothing is lost if this fails.
@@ -81,21 +90,24 @@ export async function copyWithHoles(source: string, target: string | Buffer, fla
   }
 }
 
-/** Has the kernel write the copy back while it grows. The caller's flush then finds little to do, and reports any failure. */
-async function copyLarge(source: string, target: string | Buffer, flags: number): Promise<void> {
-  const copied = copyFile(source, target, flags);
-  const ended = Promise.allSettled([copied]);
-  let fd: number | undefined;
-  while (!(await waitFor(ended, WRITE_BACK_MS))) {
-    fd ??= await open(target, constants.O_RDONLY).catch(() => undefined);
-    if (fd !== undefined) await beginWriteBack(fd);
+/**
+ * Copies range by range, and has each written back at once, so that the caller's flush finds little to do. Returns how
+ * far it has come: the kernel does not copy between all file systems, and some sandboxes forbid the call.
+ */
+async function copyInKernel(from: number, to: number, sizeBytes: number): Promise<number> {
+  let position = 0;
+  while (position < sizeBytes) {
+    throwIfCancelled(position);
+    const copying = callInPool(copyRange, from, null, to, null, Math.min(RANGE_BYTES, sizeBytes - position), 0);
+    const copiedBytes = await unless([...NOT_SHARED, "EPERM", "EACCES", "EINTR", "ETXTBSY"], copying);
+    if (!copiedBytes) break;
+    position += copiedBytes;
+    await beginWriteBack(to);
   }
-  // A network file system may report a failed write-back here, and only once.
-  if (fd !== undefined) await close(fd);
-  await copied;
+  return position;
 }
 
-async function copyPieces(from: number, to: number, sizeBytes: number): Promise<void> {
+async function copyPieces(from: number, to: number, start: number, sizeBytes: number): Promise<void> {
   const file = {
     write: async (bytes: Uint8Array, position: number): Promise<void> => {
       for (let done = 0; done < bytes.length; )
@@ -104,7 +116,8 @@ async function copyPieces(from: number, to: number, sizeBytes: number): Promise<
     truncate: (end: number): Promise<void> => truncate(to, end),
   };
   const piece = Buffer.allocUnsafe(PIECE_BYTES);
-  for (let position = 0; position < sizeBytes; ) {
+  for (let position = start; position < sizeBytes; ) {
+    throwIfCancelled(position);
     const { bytesRead } = await read(from, piece, 0, Math.min(piece.length, sizeBytes - position), position);
     if (bytesRead === 0) return;
     await appendWithHoles(file, piece.subarray(0, bytesRead), position);

@@ -14,6 +14,7 @@ import { isLifted, MARKS, OWNER_WRITES } from "./lifted-mode.js";
 import { askServer, assertWritable } from "./native.js";
 import { fsync, pool } from "./pool.js";
 import { pulse } from "./pulse.js";
+import { volumeUser } from "./user.js";
 import { codeOf, ignoreNotPlain, succeeded, unless, type Volume } from "./volume.js";
 
 /** The control directory of the notes. */
@@ -66,7 +67,7 @@ async function look(fd: number): Promise<{ inode: bigint; mode: number; uid: num
 /** Whether only a mode that this process can lift, and lower again unchanged, keeps it from writing the directory. */
 export async function isLiftable(fd: number, isEntered = true): Promise<boolean> {
   const { mode, uid, gid } = await look(fd);
-  if (uid !== process.geteuid?.() || (isEntered && !(mode & OWNER_SEARCHES))) return false;
+  if (uid !== volumeUser().uid || (isEntered && !(mode & OWNER_SEARCHES))) return false;
   return isLifted(mode) || (!(mode & OWNER_WRITES) && keepsSetgid({ mode, gid }));
 }
 

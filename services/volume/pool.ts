@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { promisify } from "node:util";
 import type { FileCalls, Filling } from "./calls.js";
+import { throwIfCancelled } from "./cancellation.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBack, OPEN_PLAIN, openBeneath, writeBack } from "./native.js";
 import { atPath, atPaths, onDisk, spelledNames } from "./on-disk.js";
@@ -64,6 +65,7 @@ export const pool: FileCalls = {
     const digest = createHash("sha256");
     const piece = Buffer.allocUnsafe(Math.min(INSPECTED_BYTES, sizeBytes));
     for (let done = 0; done < sizeBytes; ) {
+      throwIfCancelled(done);
       const bytesRead = await pool.read(fd, piece.subarray(0, sizeBytes - done), done);
       if (bytesRead === 0) break;
       digest.update(piece.subarray(0, bytesRead));

@@ -3,6 +3,7 @@ import { OPEN_DIRECTORY } from "./live-directories.js";
 import { O_PATH } from "./native.js";
 import { pool, statfs } from "./pool.js";
 import { handNothingOn } from "./rights.js";
+import { learnUser } from "./user.js";
 import { codeOf, succeeded, unless, VolumeRefusedError } from "./volume.js";
 
 export const CONTROL = ".safefile";
@@ -49,6 +50,7 @@ async function tryOpen(directory: string): Promise<Root> {
       `${directory} is on a file system that ignores upper and lower case in names; use a case-sensitive one`,
     );
   const synced = await pool.open(`${at}/${CONTROL}`, constants.O_RDONLY | constants.O_DIRECTORY);
+  await learnUser(`${at}/${CONTROL}`);
   const { type } = await statfs(at);
   return { root, control, synced, type };
 }

@@ -5,6 +5,7 @@ import { lstat, open } from "node:fs/promises";
 import { callInPool, libc } from "./native.js";
 import { statfs } from "./pool.js";
 import { pulse } from "./pulse.js";
+import { volumeUser } from "./user.js";
 import { type Name, type Room, type Space, unless } from "./volume.js";
 
 const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
@@ -37,7 +38,7 @@ export class PosixSpace implements Space {
     const [sizeBytes, freeBytes] = blocks > 0 ? [blocks * bsize, bavail * bsize] : [Infinity, Infinity];
     const whole = { sizeBytes, freeBytes, inodes, inodesFree };
     // statfs shows the quota of a project, but not that of a user or group.
-    const all = [whole, ...(await this.quota(0, process.geteuid?.())), ...(await this.quota(1, process.getegid?.()))];
+    const all = [whole, ...(await this.quota(0, volumeUser().uid)), ...(await this.quota(1, volumeUser().gid))];
     const least = (key: Exclude<keyof Room, "renamesNeedRoom">): number =>
       Math.max(0, Math.min(...all.map((each) => each[key])));
     return {

@@ -4,6 +4,7 @@ import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
 import { drawFor } from "../../access/call-memory.js";
 import { ChecksumMismatchError } from "../../errors/index.js";
+import { volumeUser } from "../../volume/user.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import {
@@ -46,7 +47,7 @@ async function start(
     checkLabels(header.labels, "header.labels"),
   ];
   const lockId = readLockId(header.lockId, "header.lock_id");
-  if (keepOwners && process.geteuid?.() !== 0) refuse("header.keep_owners", "needs a service that runs as root");
+  if (keepOwners && volumeUser().uid !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);
   const fencingLocks = readFencingLocks(header.fencingLockIds, "header.fencing_lock_ids");
   mutations.enter();

@@ -2,6 +2,7 @@ import { type DirectoryRights, permissionsIn } from "../../model/acl.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { FillStep } from "../../volume/fill/job.js";
+import { volumeUser } from "../../volume/user.js";
 import type { Plan } from "./plan.js";
 
 type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readonly mtimeNs: bigint | undefined };
@@ -35,7 +36,7 @@ export class Directories {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
     // Root rebuilds for the owner of the volume, whose replicas have to write in these directories.
-    const own = { uid: process.geteuid!(), gid: process.getegid!() };
+    const own = volumeUser();
     const maker = own.uid === 0 && root.owner.uid !== 0 ? root.owner : own;
     for (const path of this.paths) {
       const recorded = this.recorded.get(path);

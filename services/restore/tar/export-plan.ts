@@ -19,6 +19,7 @@ import { isUnknown, type PastPath, PastTree, WRITTEN_LATER } from "../../past/pa
 import { rightsOf } from "../../past/stored-rights.js";
 import type { Point } from "../../read/query/timeline.js";
 import { isDenied } from "../../volume/denied.js";
+import { volumeUser } from "../../volume/user.js";
 import { withoutCovered } from "../waves.js";
 import { ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";
@@ -139,7 +140,7 @@ export class ExportPlan {
         ? { path, hardLinkId, from: "live", stamp }
         : { path, hardLinkId, from: "revision", revision, operation, archivedBytes };
     const rights = rightsOf(source.rights);
-    const owner = rights?.owner ?? { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
+    const owner = rights?.owner ?? volumeUser();
     const mtimeNs = source.mtimeNs ?? BigInt(Math.floor(this.request.point?.timeMs ?? 0)) * 1_000_000n;
     const mode = source.mode | (rights?.setgid ? 0o2000 : 0) | (rights?.sticky ? 0o1000 : 0);
     const attributes = { ...rights, owner, mode, mtimeNs, xattrs: {} };

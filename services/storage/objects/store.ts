@@ -4,6 +4,7 @@ import { type Content, type ObjectBody, sameBytes } from "../../model/content.js
 import type { RevisionId } from "../../model/loan.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { Capability } from "../../old-formats/capabilities.js";
+import { throwIfCancelled } from "../../volume/cancellation.js";
 import { linkOnce } from "../../volume/repeats.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
@@ -277,6 +278,7 @@ const shardOf = (object: string): string => (object.split(".")[1] ?? "").slice(-
 export async function* readHandle(handle: Handle, from: number, to: number): AsyncGenerator<Uint8Array> {
   const readAt = async (position: number): Promise<Uint8Array> => {
     const chunk = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, to - position));
+    throwIfCancelled(position - from);
     return chunk.subarray(0, await handle.read(chunk, position));
   };
   let ahead = from < to ? readAt(from) : undefined;

@@ -1,6 +1,7 @@
 import { meaningOf } from "../../errors/index.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { shellWord } from "../../model/shell-word.js";
+import { volumeUser } from "../../volume/user.js";
 import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
 
 interface Entry {
@@ -21,7 +22,7 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
   if (meaning === "readOnly") return "To end that, make the volume writable.";
   if (!(cause instanceof NotPlainError) && !["denied", "elsewhere", "busy"].includes(meaning ?? "")) return "";
   const { directory, entry } = await lookAt(volume, path);
-  const uid = process.geteuid?.() ?? 0;
+  const uid = volumeUser().uid;
   const isForeign = ({ stat }: Entry): boolean => uid !== 0 && stat !== undefined && stat.owner.uid !== uid;
   if (cause instanceof NotPlainError) {
     if (cause.what !== "mount") return entry ? moveAside(entry) : "";

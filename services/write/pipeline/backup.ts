@@ -22,6 +22,7 @@ import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
+import { cancellable } from "../../volume/cancellation.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import type { Outside } from "../../volume/scan/steady-read.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
@@ -264,7 +265,9 @@ export class Backup {
         paths: intents.length,
         inlineBytesMax: inlineBytesOf(this.limits, intents.length),
       };
-      const kept = hasContent(seen.stat?.type) ? await this.keep(path, live, options) : undefined;
+      const kept = hasContent(seen.stat?.type)
+        ? await this.keep(locked.plan.operation.signal, path, live, options)
+        : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       // Another program may have made a link of the file since the look.
@@ -282,15 +285,16 @@ export class Backup {
   }
 
   private async keep(
+    signal: AbortSignal,
     path: FilePath,
     live: LiveName | undefined,
     options: Parameters<typeof capture>[3],
   ): Promise<Outside | undefined> {
     try {
       await using located = live ? undefined : await this.volume.locate(path);
-      return await capture(this.volume, this.store, live ?? (located as LiveName), options);
+      return await cancellable(signal, () => capture(this.volume, this.store, live ?? (located as LiveName), options));
     } catch (error) {
-      if (error instanceof VolumeFullError) throw error;
+      if (error instanceof VolumeFullError || error === signal.reason) throw error;
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
       throw volumeError(error) ?? new BackupStorageError({ path }, error);
     }

@@ -29,7 +29,12 @@ export async function capture(
       const object = await store.put(operation, `${part}x${read}`, live);
       await using kept = await store.open(object);
       const { sizeBytes } = await kept.stat();
-      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]);
+      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]).catch(
+        async (error: unknown) => {
+          await store.remove(object);
+          throw error;
+        },
+      );
       return { sha256, sizeBytes, body: { object, ...sums } };
     },
     discard: ({ body }) => ("object" in body ? store.remove(body.object) : undefined),

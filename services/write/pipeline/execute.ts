@@ -4,6 +4,7 @@ import { allOf, eachOf } from "../../model/each.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";
+import { cancellable } from "../../volume/cancellation.js";
 import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
@@ -314,20 +315,23 @@ export class Execute {
    * took the last of it, the flush would fail and end the replica; a copy that finds none is a clean error (I11).
    */
   private async keep(locked: LockedOperation, handle: Handle, part: number, paths: number, sizeBytes: number) {
-    const { id } = locked.plan.operation;
+    const { id, signal } = locked.plan.operation;
     const name = this.volume.control(locked.attempt.nameAt(part));
     const isSynced = this.volume.kind === "network";
     if (isSynced) await handle.sync();
-    const put = this.store.put(id, String(part), name).then((object) => {
-      locked.attempt.objects.push(object);
-      return { object };
-    });
-    const [body, inspected, sums] = await allOf([
-      put,
-      handle.inspect(sizeBytes),
-      this.store.sumsOf(handle, sizeBytes, paths),
-      isSynced ? undefined : handle.sync(),
-    ]);
+    const put = () =>
+      this.store.put(id, String(part), name).then((object) => {
+        locked.attempt.objects.push(object);
+        return { object };
+      });
+    const [body, inspected, sums] = await cancellable(signal, () =>
+      allOf([
+        put(),
+        handle.inspect(sizeBytes),
+        this.store.sumsOf(handle, sizeBytes, paths),
+        isSynced ? undefined : handle.sync(),
+      ]),
+    );
     return { body: { ...body, ...sums }, inspected };
   }
 }

@@ -1,9 +1,9 @@
 import { type Content, sameBytes } from "../../model/content.js";
 import { laneCounts } from "../../storage/protocol/lane/counts.js";
 import type { Prefill } from "../../storage/protocol/lane/jobs.js";
+import { volumeUser } from "../../volume/user.js";
 import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
 import { isPlain } from "./prefills.js";
-import { own } from "./rights.js";
 
 const sameOwner = (left: Attributes["owner"], right: Attributes["owner"]): boolean =>
   left?.uid === right?.uid && left?.gid === right?.gid;
@@ -49,6 +49,6 @@ export class Prefilled {
     if (!this.prefill) return;
     laneCounts.wrongPrefills += 1;
     await this.handle.truncate(0);
-    await this.handle.setAttributes({ mode: 0o600, owner: own(), mtimeNs: this.prefill.mtimeNs });
+    await this.handle.setAttributes({ mode: 0o600, owner: volumeUser(), mtimeNs: this.prefill.mtimeNs });
   }
 }

@@ -3,6 +3,7 @@ import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode
 import { type Content, specialBitsIn } from "../../model/content.js";
 import type { Copied, Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
+import { volumeUser } from "../../volume/user.js";
 import { type FileOwner, unless, type Volume } from "../../volume/volume.js";
 
 /** Owner, permission bits and ACL of a file. */
@@ -39,9 +40,6 @@ export interface NewDirectory {
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
 
-/** The user and the group that the service runs as. */
-export const own = (): FileOwner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
-
 /**
  * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
  * path. The kernel does not, because they are created below `.safefile/` and renamed from there.
@@ -69,7 +67,7 @@ export class FilePermissions {
       return { owner: source.owner, mode: bits, acl: withMode(acl, bits), ...special };
     if (inheritsNothing) return { owner: source?.owner, ...permissionsIn({ defaultAcl: NO_ACL }, "file", bits) };
     const parent = await this.inheritedAt(path);
-    const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
+    const owner = parent.setgid ? { ...volumeUser(), gid: parent.owner.gid } : undefined;
     return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };
   }
 
@@ -93,7 +91,12 @@ export class FilePermissions {
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
     const made = permissionsIn({ defaultAcl }, "directory", mode);
-    const rights = { owner: setgid ? { ...own(), gid: owner.gid } : own(), setgid, acl: made.acl, defaultAcl };
+    const rights = {
+      owner: setgid ? { ...volumeUser(), gid: owner.gid } : volumeUser(),
+      setgid,
+      acl: made.acl,
+      defaultAcl,
+    };
     return { mode: made.mode, rights };
   }
 

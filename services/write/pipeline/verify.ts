@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { sameBytes } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { sameTarget } from "../../model/link.js";
+import { cancellable } from "../../volume/cancellation.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Base } from "./base.js";
 import type { Contents } from "./contents.js";
@@ -30,7 +31,7 @@ export class Verify {
       if (content?.link) demandLinkTree(intent, locked.plan.operation.linkRights);
     await eachOf(staged.files, PARALLEL, async (file) => {
       if (!file) return;
-      await this.check(file);
+      await this.check(file, locked.plan.operation.signal);
       const { link } = file.content;
       if (link) await checkLink(this.volume, file.base.intent, link, locked.plan.operation.linkRights);
       if (this.contents) await this.contents.checkStaged(file, locked.plan.operation);
@@ -39,9 +40,9 @@ export class Verify {
     return staged as Verified;
   }
 
-  private async check({ handle, content, inspected, readBack }: StagedFile): Promise<void> {
+  private async check({ handle, content, inspected, readBack }: StagedFile, signal: AbortSignal): Promise<void> {
     if (content.link) return assert(sameTarget(readBack, content.link), "the staged link reads back another target");
-    const read = inspected ?? (await handle?.inspect(content.sizeBytes));
+    const read = inspected ?? (await cancellable(signal, () => handle?.inspect(content.sizeBytes)));
     // Nothing was written for a file that moves by a second name.
     if (!read) return;
     const { stat, sha256 } = read;
