@@ -1,6 +1,7 @@
 import { parse, YAMLParseError } from "yaml";
 import { z } from "zod";
 import { NamedFileError } from "../config/named-files.js";
+import { falseBlankAdvice } from "../config/text.js";
 import { isIdentity, OWN_NAME } from "./names.js";
 
 const name = z.string("must be a text").regex(OWN_NAME, "must be 1 to 63 of A-Z, a-z, 0-9, '.', '_' and '-'");
@@ -88,7 +89,7 @@ export type IdentityFile = z.infer<typeof schema>;
 /** Parses the content of `identityFile`. Throws NamedFileError with all problems. */
 export function parseIdentityFile(file: string, bytes: Buffer): IdentityFile {
   const refuse = (problem: string, cause?: unknown): never => {
-    throw new NamedFileError("identityFile", `${file}: ${problem}`, cause);
+    throw new NamedFileError("identityFile", `${file}: ${problem}${falseBlankAdvice(String(bytes))}`, cause);
   };
   let content: unknown;
   try {

@@ -24,7 +24,7 @@ export const file = text;
 
 export const flag = (reason: string) =>
   z
-    .enum(["false", "true"])
+    .preprocess((value) => (typeof value === "string" ? value.toLowerCase() : value), z.enum(["false", "true"]))
     .default("false")
     .transform((value) => value === "true")
     .describe(reason);

@@ -11,15 +11,13 @@ import {
   parseDocument,
   type YAMLError,
 } from "yaml";
-import { TextError, textOf } from "./text.js";
+import { FALSE_BLANK, TextError, textOf } from "./text.js";
 import { shown, type Written } from "./value.js";
 
 /** The settings cannot be used. The message has one line for each problem. */
 export class ConfigError extends Error {}
 
 export const FILE_DEFAULT = "safefile.yaml";
-/** Characters that look like spaces but are none for YAML. They come with text copied from web pages. */
-const FALSE_BLANK = /[\u00a0\u2000-\u200b\u202f\u3000]/;
 /** File names that people use by mistake for `safefile.yaml`. */
 const LOOKS_LIKE_IT = /^safefile\.ya?ml(\.txt)?$/i;
 

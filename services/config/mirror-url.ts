@@ -57,7 +57,8 @@ function bucketOf({ username, host, hostname, pathname, searchParams }: URL): S3
   if (server !== undefined && (!server || !/^https?:$/.test(server.protocol) || server.search !== ""))
     throw new RangeError("needs an endpoint of the form https://HOST:PORT");
   if (server?.username || server?.password) throw new RangeError(NO_SECRETS);
-  if (![undefined, "true", "false"].includes(pathStyle)) throw new RangeError("needs true or false for path-style");
+  if (![undefined, "true", "false"].includes(pathStyle?.toLowerCase()))
+    throw new RangeError("needs true or false for path-style");
   const prefix = decodeURIComponent(pathname)
     .split("/")
     .map((part) => part && `${part}/`)
@@ -66,6 +67,6 @@ function bucketOf({ username, host, hostname, pathname, searchParams }: URL): S3
     kind: "s3",
     url: `s3://${host}/${prefix}`.slice(0, -1) + (endpoint ? `?endpoint=${endpoint}` : ""),
     ...{ bucket: host, prefix, endpoint, region },
-    isPathStyle: pathStyle === undefined ? undefined : pathStyle === "true",
+    isPathStyle: pathStyle === undefined ? undefined : pathStyle.toLowerCase() === "true",
   };
 }

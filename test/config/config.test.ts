@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { after, beforeEach, test } from "node:test";
 import { type Config, ConfigError, loadConfig, schema } from "../../services/config/config.js";
+import { flag } from "../../services/config/fields.js";
 
 const before = process.cwd();
 const folders: string[] = [];
@@ -214,4 +215,11 @@ test("an unreadable file is refused", async () => {
 test("variables of the command, which a replica may inherit, are no settings", async () => {
   const env = { SAFEFILE_ADDRESS: "a:1", SAFEFILE_PROFILE: "prod", SAFEFILE_TOKEN_FILE: "/run/token" };
   assert.equal((await load(SETTINGS, env)).leaseMs, 5000);
+});
+
+test("a flag takes each spelling of YAML", () => {
+  assert.deepEqual(
+    ["TRUE", "True", "FALSE", undefined].map((each) => flag("").parse(each)),
+    [true, true, false, false],
+  );
 });

@@ -45,6 +45,9 @@ const CHANGES: Readonly<Record<string, (flags: OptionValues) => boolean>> = {
   retention: (flags) => Object.keys(flags).length > 0,
 };
 
+/** `capture` and `snapshot create`: nobody must take a directory of the host for protected. */
+const STORES = ["capture", "create"];
+
 const FROM_ROOT = "Paths count from the root of the volume";
 
 /** A slash at the end says that something goes into the directory. */
@@ -104,6 +107,8 @@ export class TypedPaths {
     const places = placesOf(posix.resolve(directory, unspelled(typed)));
     const [place] = places;
     if (place && isOfHost) return await hostPathMeant(this.context, this.volume, typed, places);
+    if (Object.hasOwn(CHANGES, this.command.name()) || STORES.includes(this.command.name()))
+      warnOfHostPath(this.context, typed);
     if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
     if (!place || place.root === directory || typed.split("/").includes("..")) return typed;
     if (await this.leadsOnlyInto(place, typed, directory)) return inVolume(place.path, typed);
@@ -175,7 +180,18 @@ export class TypedPaths {
 /** The path of the volume for an absolute path, which may be one of the host. */
 export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
   const places = typed.startsWith("/") ? placesOf(posix.resolve(unspelled(typed))) : [];
+  if (places.length === 0) warnOfHostPath(context, typed);
   return places.length > 0 ? await hostPathMeant(context, volume, typed, places) : typed;
+}
+
+/** For a path that leads into no volume of this host. It still counts from the root, since scripts rely on that. */
+function warnOfHostPath({ output }: CommandContext, typed: string): void {
+  const [, first] = /^\/+([^/.][^/]*)/.exec(typed) ?? [];
+  // A shell leaves the tilde of `--to=~/old` as it is.
+  if (!(first ? hostEntry("/", first) : /^(~\/|[a-z]:\\|file:\/)/i.test(typed))) return;
+  const advice = `${FROM_ROOT}${first ? "; without the first slash there is no warning" : ""}`;
+  const note = `this is a path in the volume, not the host's ${shownName(typed)}. ${advice}. \`safefile get\` writes to the host.`;
+  output.doubt(typed.replace(/^\/+/, ""), note);
 }
 
 async function hostPathMeant(

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
-import { TextError, textOf } from "./saved-text.js";
+import { falseBlankAdvice, TextError, textOf } from "./saved-text.js";
 
 /** A mistake in the profiles, or in the variables that choose a replica. Nothing was sent. */
 export class ProfileError extends Error {
@@ -50,6 +50,7 @@ interface Configuration {
 /** The profiles in `config.yaml`. The file is read when a profile is asked for. */
 export class Profiles {
   readonly #file: string;
+  #advice = "";
 
   constructor({ XDG_CONFIG_HOME: configured = "", HOME }: Environment) {
     const base = path.isAbsolute(configured) ? configured : path.join(HOME || homedir(), ".config");
@@ -72,6 +73,7 @@ export class Profiles {
     let document: unknown;
     try {
       const text = savedTextOf(readFileSync(this.#file), "the file");
+      this.#advice = falseBlankAdvice(text);
       // Loaded here, so that a program without profiles starts without the parser.
       document = (await import("yaml")).parse(text);
     } catch (error) {
@@ -109,7 +111,7 @@ export class Profiles {
   }
 
   #refuse(problem: string): never {
-    throw new ProfileError(`${this.#file} ${problem}.`);
+    throw new ProfileError(`${this.#file} ${problem}${this.#advice}.`);
   }
 }
 

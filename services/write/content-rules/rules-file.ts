@@ -3,6 +3,7 @@ import { isNode, LineCounter, parseDocument } from "yaml";
 import { z } from "zod";
 import { OWN_NAME } from "../../access/names.js";
 import { NamedFileError, type ReadNamed } from "../../config/named-files.js";
+import { falseBlankAdvice } from "../../config/text.js";
 import { toWholeNumber } from "../../config/value.js";
 import { problemOfGlobSyntax } from "../../model/glob.js";
 import { problemOfPath } from "../../model/path.js";
@@ -113,7 +114,7 @@ function parseRules(file: string, source: string, types: readonly string[]) {
   // All values stay text: YAML would read the size 1.000 as 1, and the directory 007 as 7.
   const document = parseDocument(source, { lineCounter, prettyErrors: false, schema: "failsafe" });
   const lineAt = (offset = 0): string => `line ${Math.max(1, lineCounter.linePos(offset).line)}`;
-  const refusal = (problem: string) => new NamedFileError(SETTING, `${file}: ${problem}`);
+  const refusal = (problem: string) => new NamedFileError(SETTING, `${file}: ${problem}${falseBlankAdvice(source)}`);
   const [error] = [...document.errors, ...document.warnings];
   if (error) throw refusal(`${lineAt(error.pos[0])}: ${error.message}`);
   let content: unknown;

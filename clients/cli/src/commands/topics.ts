@@ -3,6 +3,7 @@ export const TOPICS: Readonly<Record<string, readonly string[]>> = {
   Paths: [
     "Paths count from the root of the volume: `team/a.txt` and `/team/a.txt` are the same file, and `/` or `.` is the whole volume.",
     'A path of this host that lies in the volume means that file, if it is absolute or begins with `..`: `/mnt/shared/team/a.txt`, or `"$PWD"`. In `/mnt`, `shared/team/a.txt` works too, if that file exists or has existed. If the volume has its own `mnt/shared` or `shared`, the path counts from the root, and the command says so.',
+    "Any other absolute path counts from the root of the volume. If its first name also exists on this host, as in `/tmp/out`, a command that changes or captures something warns.",
     "No other path counts from the working directory. Where you may have meant that, a command that changes something asks on a terminal, and warns in a script. A script that runs in a subdirectory of the volume may not change the whole volume by `.`: write `/`.",
   ],
   Times: [

@@ -14,7 +14,7 @@ import { syncDirectory, syncFile } from "./durability.js";
 import { inodes, largeFiles } from "./inode.js";
 import { mountCheck } from "./mount.js";
 import { caseSensitive, createExclusive, linkExclusive, modeBits, unicodeNames } from "./names.js";
-import { kernelCheck, procFd } from "./platform.js";
+import { kernelCheck, libcCheck, procFd } from "./platform.js";
 import { kindOf } from "./reader.js";
 import { replicaWrites } from "./rehearsal.js";
 import { openReader, renameAtomic, renameSource } from "./rename.js";
@@ -258,6 +258,8 @@ test("planted: an old kernel, another platform, no /proc, a mount that is not li
   assert.equal(await result(kernelCheck("linux", "5.4.0-generic")), "warn");
   assert.equal(await result(kernelCheck("linux", "5.6.0")), "ok");
   assert.equal(await result(kernelCheck("darwin", "24.0.0")), "fail");
+  for (const version of [undefined, "2.9", "2.27"]) assert.equal(await result(libcCheck(() => version)), "fail");
+  assert.equal(await result(libcCheck(() => "2.28")), "ok");
   assert.equal(await result(mountCheck(async () => "")), "warn");
   const disk: Disk = { ...real, writeFile: () => Promise.reject(errno("ENOENT")) };
   await using blind = await Scratch.make(scratch.dir, disk);

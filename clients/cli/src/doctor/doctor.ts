@@ -10,7 +10,7 @@ import { syncDirectory, syncFile } from "./durability.js";
 import { inodes, largeFiles } from "./inode.js";
 import { mountCheck } from "./mount.js";
 import { caseSensitive, createExclusive, linkExclusive, modeBits, unicodeNames } from "./names.js";
-import { kernelCheck, procFd } from "./platform.js";
+import { kernelCheck, libcCheck, procFd, replicaStart } from "./platform.js";
 import { reflink } from "./reflink.js";
 import { replicaWrites } from "./rehearsal.js";
 import { openReader, renameAtomic, renameSource } from "./rename.js";
@@ -41,6 +41,8 @@ export const CHECKS: readonly Check[] = [
   space,
   kernelCheck(),
   procFd,
+  libcCheck(),
+  replicaStart,
 ];
 
 const MARKS: Readonly<Record<Verdict, string>> = { ok: "ok  ", warn: "WARN", fail: "FAIL" };

@@ -1,4 +1,4 @@
-import { readFile, readlink, realpath } from "node:fs/promises";
+import { access, constants, lstat, readFile, readlink, realpath } from "node:fs/promises";
 import { release } from "node:os";
 import { type Check, codeOf, fail, ok, warn } from "./check.js";
 
@@ -22,6 +22,52 @@ export function kernelCheck(platform: NodeJS.Platform = process.platform, versio
     },
   };
 }
+
+/** The oldest version that Node 24 and the replica's own kernel calls work with. */
+const GLIBC_MIN = "2.28";
+
+function glibcVersion(): string | undefined {
+  // Otherwise the report would look up the names of this process's peers.
+  Object.assign(process.report, { excludeNetwork: true });
+  return (process.report.getReport() as { header: { glibcVersionRuntime?: string } }).header.glibcVersionRuntime;
+}
+
+/** Checks the C library that replicas would load. */
+export const libcCheck = (versionOf = glibcVersion): Check => ({
+  name: "c-library",
+  async run() {
+    const version = versionOf();
+    return version && version.localeCompare(GLIBC_MIN, "en", { numeric: true }) >= 0
+      ? ok(`glibc ${version}`, "It has all functions that replicas call.")
+      : fail(
+          version ? `glibc ${version}` : "no glibc",
+          `Replicas need glibc ${GLIBC_MIN} or newer; here, run them in a container.`,
+        );
+  },
+});
+
+/** Checks what a replica opens first: its own identity in /proc, and the store if there is one. */
+export const replicaStart: Check = {
+  name: "replica-start",
+  async run({ volume }) {
+    for (const file of ["sys/kernel/random/boot_id", "self/status", "self/stat", "self/ns/pid"]) {
+      const code = await codeOf(access(`/proc/${file}`, constants.R_OK));
+      if (code !== "no error")
+        return fail(`/proc/${file}: ${code}`, "Replicas do not start without it; mount all of /proc.");
+    }
+    const store = await lstat(`${volume}/.safefile`).catch(() => undefined);
+    if (!store) return ok("there is no .safefile yet", "The first replica makes it.");
+    if (!store.isDirectory())
+      return fail(".safefile is no directory", "Replicas refuse a link or a file of that name.");
+    const code = await codeOf(access(`${volume}/.safefile`, constants.R_OK | constants.W_OK | constants.X_OK));
+    return code === "no error"
+      ? ok("this user may use .safefile", "A replica of this user can open the volume.")
+      : fail(
+          `.safefile of user ${store.uid}: ${code}`,
+          "A replica of this user would not start; run it, and doctor, as the owner.",
+        );
+  },
+};
 
 /** Checks that an open directory can be named through /proc. */
 export const procFd: Check = {

@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { dirname } from "node:path";
+import { after, test } from "node:test";
+import { until } from "../../services/model/waiting.js";
+import { libc } from "../../services/volume/native.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
+import { startWorld } from "../support/world.js";
+import { runHere } from "./in-process.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const { client, replica, volume } = await startWorld(cleanup);
+const dir = await tempDir(cleanup);
+
+async function ends(code: number, line: string, env = {}): Promise<string> {
+  const run = await runHere(line.split(" "), { SAFEFILE_ADDRESS: replica.address, ...env });
+  assert.equal(run.code, code, `${line}: ${run.stdout}${run.stderr}`);
+  return run.stdout + run.stderr;
+}
+
+function write(file: string, text = "text"): string {
+  fs.mkdirSync(dirname(file), { recursive: true });
+  fs.writeFileSync(file, text);
+  return file;
+}
+const filesIn = (tree: string) => fs.globSync("**/*.*", { cwd: `${volume}/${tree}` }).sort();
+
+test("a file under a kernel lease is waited for, with the writes that its holder has cached", async () => {
+  const fcntl = libc.func("int fcntl(int fd, int command, int argument)");
+  const [F_SETLEASE, F_GETLEASE, F_WRLCK] = [1024, 1025, 1];
+  process.on("SIGIO", () => undefined);
+  const underLease = async (file: string, line: string) => {
+    const fd = fs.openSync(write(file), "r+");
+    assert.equal(fcntl(fd, F_SETLEASE, F_WRLCK), 0);
+    const giveUp = async () => {
+      await until({ msMax: 20_000, pauseMs: 200 }, () => fcntl(fd, F_GETLEASE, 0) !== F_WRLCK);
+      fs.writeSync(fd, "flushed");
+      fs.closeSync(fd);
+    };
+    return (await Promise.all([ends(0, line), giveUp()]))[0];
+  };
+  await underLease(`${volume}/share/a`, "snapshot create share leased");
+  assert.equal(await ends(0, "cat share/a --snapshot leased"), "flushed");
+  assert.equal(await underLease(`${volume}/share/b`, "cat share/b"), "flushed");
+  await underLease(`${volume}/share/c`, "rm share/c");
+  assert.equal(await ends(0, "cat share/c --revision 1"), "flushed");
+  await underLease(`${volume}/share/d`, "cp share/d copy");
+  await underLease(`${dir}/local/e`, `sync ${dir}/local synced`);
+  for (const path of ["copy", "synced/e"]) assert.equal(await ends(0, `cat ${path}`), "flushed");
+});
+
+test("a restore and an undo do not delete what an exclude was meant to spare", async () => {
+  await client.write("site/index.html", "");
+  await ends(0, "snapshot create site one");
+  for (const name of ["d/x.log", "uploads/a.jpg", "extra.txt"]) write(`${volume}/site/${name}`);
+  const restore = "restore site --snapshot one --delete-extra";
+  for (const flag of [
+    `--exclude ${volume}/site/uploads`,
+    `--exclude-from ${write(`${dir}/here`, `${volume}/site/uploads`)}`,
+  ])
+    assert.match(await ends(2, `${restore} ${flag}`), /write \/uploads\. Nothing was done/);
+  const far = write(`${dir}/far`, "/on/another/host/site/uploads");
+  assert.match(await ends(7, `${restore} --exclude *.log --exclude-from ${far}`), /exclude seems meant for it/);
+  assert.deepEqual(filesIn("site"), ["d/x.log", "index.html", "uploads/a.jpg"]);
+  await ends(0, `${restore} --exclude /*.log`);
+  assert.deepEqual(filesIn("site"), ["index.html"]);
+
+  for (const name of ["d/x.log", "extra.txt"]) await client.write(`site/${name}`, "", { labels: { by: "job" } });
+  await ends(7, "undo site --label by=job --exclude *.log");
+  assert.deepEqual(filesIn("site"), ["d/x.log", "index.html"]);
+});
+
+test("a long .gitignore serves a snapshot, a restore and a schedule with many restore points", async () => {
+  const lines = Array.from({ length: 2_000 }, (_, at) => `/translations/english/part-${at}.*`).join("\n");
+  const flag = `--exclude-from ${write(`${dir}/.gitignore`, lines)}`;
+  const kept = ["a.txt", "translations/english/part-1999.ini"];
+  for (const name of kept) write(`${volume}/long/${name}`);
+  await ends(0, `snapshot create long long ${flag}`);
+  assert.deepEqual((await client.snapshots.get("long")).exclude, [`gitignore://${lines}`]);
+  assert.doesNotMatch(await ends(0, "ls -r long --snapshot long"), /1999/);
+  await ends(0, "restore long --snapshot long --delete-extra");
+  assert.deepEqual(filesIn("long"), kept);
+  await ends(0, `capture long --every 1h --keep-last 50 ${flag}`);
+  await assert.rejects(client.captures.checkExcludes("long", ["deflated://damaged"]), { reason: "ARGUMENT_INVALID" });
+});
+
+test("a path of the host outside the volume does not become one inside it without a word", async () => {
+  await client.write("docs/a", "");
+  const steps = write(`${dir}/tx.json`, JSON.stringify([{ action: "write", path: `${dir}/c`, text: "" }]));
+  for (const line of [
+    `restore docs/a --revision 1 --to ${dir}/a`,
+    `cp docs/a ${dir}/b`,
+    `tx ${steps}`,
+    "cp docs/a ~/a",
+  ])
+    assert.match(await ends(0, line), /a path in the volume, not the host's/);
+  assert.doesNotMatch(await ends(0, "cp docs/a /only-in-the-volume/a"), /host/);
+});
+
+test("a no-break space in the file of profiles is named", async () => {
+  write(`${dir}/safefile/config.yaml`, "profile:\u00a0main\nprofiles:\n  main: {}\n");
+  assert.match(await ends(2, "ls --profile main", { XDG_CONFIG_HOME: dir }), /line 1 has a no-break space/);
+});
+
+test("doctor fails where a replica would not open the store", async () => {
+  write(`${dir}/blocked/.safefile`);
+  assert.match(await ends(1, `doctor ${dir}/blocked`), /FAIL +replica-start/);
+});
