@@ -8,7 +8,7 @@ import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import type { DevOptions } from "./dev.js";
 import { StartError } from "./start-error.js";
 
@@ -80,7 +80,7 @@ export const program: Command = new Command("safefile-server")
 async function serve(directory: string | undefined, options: Options): Promise<void> {
   const config = settings(directory, options);
   Object.assign(env, nodeVariables(config));
-  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN);
   const { serveEmbedded } = await import("./embedded.js");
   await serveEmbedded(config);
 }
@@ -175,10 +175,10 @@ program
   .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
   .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
-    const { historyRoot } = readSettings(directory, program.opts());
-    if (request.from === undefined && historyRoot === undefined)
+    const config = readSettings(directory, program.opts());
+    if (request.from === undefined && config.historyRoot === undefined)
       program.error("error: required option '--from <URL>' not specified");
-    become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
+    become(...HEAP_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN, "rebuild", JSON.stringify(request));
   });
 
 program

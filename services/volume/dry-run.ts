@@ -4,6 +4,7 @@ import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
 import { assertQuota, maySetProjects } from "./project-move.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
+import { volumeUser } from "./user.js";
 import { type Comeback, codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
@@ -109,6 +110,6 @@ function assertSameMount(
 
 function assertMovable(found: ExtendedStat, parent: ExtendedStat): void {
   if (found.isFrozen || parent.isFrozen) throw refused("EPERM", "immutable, or append-only");
-  const isOwner = hasCapability("FOWNER") || [found.uid, parent.uid].includes(process.geteuid?.() ?? 0);
+  const isOwner = hasCapability("FOWNER") || [found.uid, parent.uid].includes(volumeUser().uid);
   if (parent.isSticky && !isOwner) throw refused("EPERM", "another user's file, in a directory with the sticky bit");
 }
