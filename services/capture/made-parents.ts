@@ -1,7 +1,9 @@
 import { hasEntries } from "../model/acl.js";
 import { DIRECTORY_MODE } from "../model/operation-request.js";
 import { type FilePath, isBelow, parentOf } from "../model/path.js";
+import { isLabel } from "../model/xattrs.js";
 import type { PastParts } from "../past/dependencies.js";
+import { volumeUser } from "../volume/user.js";
 import type { PathDifference } from "./engine/difference.js";
 
 /**
@@ -20,7 +22,7 @@ export class MadeParents {
 
   /** Takes the new directories of a walk, in its order. False where the index cannot tell. */
   async has({ path, stat }: PathDifference): Promise<boolean> {
-    if (!stat || stat.owner.uid !== process.geteuid?.()) return false;
+    if (!stat || stat.owner.uid !== volumeUser().uid) return false;
     if (this.untouched !== undefined && isBelow(path, this.untouched)) return false;
     try {
       return (await this.hasChangeBelow(path)) && (await this.hasDefaultRights(path, stat.mode));
@@ -47,6 +49,7 @@ export class MadeParents {
     const above = await volume.rights(parentOf(path) as FilePath | "");
     if (!own || !above || own.sticky || own.xattrs || own.setgid !== above.setgid) return false;
     if (own.owner.gid !== (above.setgid ? above.owner.gid : process.getegid?.())) return false;
+    if (!Object.keys(own.systemXattrs ?? {}).every(isLabel)) return false;
     if (Buffer.compare(own.defaultAcl, above.defaultAcl) !== 0) return false;
     if (!hasEntries(above.defaultAcl)) return mode === DIRECTORY_MODE && !hasEntries(own.acl);
     return Buffer.compare(own.acl, above.defaultAcl) === 0;

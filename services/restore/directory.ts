@@ -1,5 +1,5 @@
-import { sameDirectoryRights } from "../model/acl.js";
 import type { FileInfo } from "../model/file-info.js";
+import { hasDirectoryRights } from "../model/file-metadata.js";
 import { rightsOf } from "../past/stored-rights.js";
 import { volumeUser } from "../volume/user.js";
 import type { Volume } from "../volume/volume.js";
@@ -16,7 +16,7 @@ export async function hasRights(
   if (wanted.mode !== live.mode) return false;
   const now = then && (await volume.rights(live.path));
   if (!then || !now) return true;
-  return sameDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
+  return hasDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
 }
 
 /**

@@ -4,6 +4,7 @@ import { eachOf } from "../model/each.js";
 import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
 import { hasCapability } from "../volume/capabilities.js";
+import { volumeUser } from "../volume/user.js";
 import type { Restoring } from "./restoring.js";
 import { itemOf, left, type Step } from "./step.js";
 
@@ -17,7 +18,7 @@ export const REOPENED =
 /** Whether the mode `wanted` lets the service into a directory of its own user that `mode` has closed. */
 export const reopens = (mode: number, uid: number | undefined, wanted: number): boolean =>
   !hasCapability("DAC_OVERRIDE") &&
-  uid === process.geteuid?.() &&
+  uid === volumeUser().uid &&
   (mode & LIST_AND_ENTER) !== LIST_AND_ENTER &&
   (wanted & LIST_AND_ENTER) === LIST_AND_ENTER;
 

@@ -25,6 +25,8 @@ const Identity = z.object({
   followsIndex: z.boolean().optional(),
   /** Tells a repair that has no `format` where the history is. */
   hasHistoryRoot: z.boolean().optional(),
+  /** Whether it keeps `systemXattrs` in records. Likewise. */
+  keepsSystemXattrs: z.boolean().optional(),
 });
 
 /**
@@ -102,6 +104,7 @@ export class Incarnation {
       features: FEATURES,
       followsIndex: true,
       ...(this.volume.roots && { hasHistoryRoot: true }),
+      keepsSystemXattrs: true,
     });
     try {
       return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
