@@ -23,7 +23,7 @@ test("I22: after the loss of the tree, its history root or both, the start names
   const site = await siteOf(cleanup);
   const { volume, historyRoot } = site;
   const mirrorUrl = `file://${await tempVolume(cleanup)}`;
-  const start = () => site.start({ config: { mirrorUrl, mirrorMs: 3_600_000, audit: "on" } });
+  const start = () => site.start({ config: { mirrorUrl, mirrorMs: 3_600_000 } });
   const idOf = (): string => JSON.parse(fs.readFileSync(`${volume}/.safefile/format`, "utf8")).volumeId;
   let served = await start();
   await served.client.write("d/a", Buffer.from("one"));

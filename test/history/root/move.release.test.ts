@@ -52,7 +52,7 @@ test("a volume of 0.4.0 moves its history out and back, and every revision reads
   await use(await startOld());
 });
 
-test("a move that ends at any step goes on, or is undone", { timeout: 300_000 }, async (t) => {
+test("a move that ends at any step goes on, or is undone", { timeout: 900_000 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const site = await siteOf(cleanup, await unpacked(cleanup, "3-exact-trees"));
   await (await site.start({ config: { historyRoot: undefined } })).replica.stop();

@@ -13,7 +13,7 @@ import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
 
 const SERVER = fileURLToPath(new URL("../../../services/server/main.js", import.meta.url));
-const QUICK = { heartbeatMs: 200, leaseMs: 1_000 };
+const QUICK = { heartbeatMs: 200, leaseMs: 1_000, audit: "on" };
 
 /** Runs `safefile-server` to its end. */
 export async function server(...words: string[]): Promise<{ code: number; said: string }> {
