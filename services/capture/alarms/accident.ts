@@ -104,7 +104,8 @@ async function censusesOf(archive: Archive, tally: Tally, limits: AlarmLimits, s
       if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) continue;
       if (loss && (loss.round === at || (loss.round > at && !isTold(rounds[loss.round]!))))
         census.add(head.path, loss, loss.round === at);
-      else if (holdsFile(head) && !(loss?.isPending && isTold(rounds[loss.round]!))) census.add(head.path, undefined, false);
+      else if (holdsFile(head) && !(loss?.isPending && isTold(rounds[loss.round]!)))
+        census.add(head.path, undefined, false);
     }
   }
   for (const census of censuses) census.end();
