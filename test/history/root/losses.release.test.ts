@@ -53,7 +53,7 @@ test("I22: after the loss of the tree, its history root or both, the start names
     wipe(volume);
     const { code, said } = await follow(start());
     assert.equal(code, 1, said);
-    assert.deepEqual(said.match(/^lost.*?".*"/gm), ['lost: WriteFile of "late"']);
+    assert.deepEqual(said.match(/^lost.*?".*"/gm), ['lost: FileOpsService/WriteFile of "late"']);
     assert.equal(fs.readdirSync(`${historyRoot}/found`).length, 1);
     await assertBack();
   });
