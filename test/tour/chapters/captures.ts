@@ -100,8 +100,8 @@ export const captures: Chapter = {
     const damage = "echo bad > a; mv d d.scrambled";
     await outside("shelf", damage);
     await run("capture shelf");
-    const { operationId, identity } = (await run("log shelf -n 1 --operations --json")).last;
-    assert.equal(identity, "");
+    const { operationId, identity, capturedBy } = (await run("log shelf -n 1 --operations --json")).last;
+    assert.equal(identity, capturedBy);
     await run(`undo --operation ${operationId}`);
     await shows("shelf", tree);
     await outside("shelf", damage);
