@@ -6,6 +6,7 @@ import type { SourceRevision } from "../past/held.js";
 import type { PastPath, PastTree } from "../past/past-tree.js";
 import { isDatabaseLog } from "./database-logs.js";
 import type { RestoreRequest } from "./request.js";
+import { SPARED, Spared } from "./spared.js";
 
 const AHEAD =
   "Another program changed it before that point, and no capture has seen that. It was left as it is. To go back to the last capture, name that one with --as-of-operation.";
@@ -20,6 +21,8 @@ export interface Selected {
   readonly found?: { readonly live: FileInfo | undefined };
   /** The source is the very entry that is at the target. */
   readonly isAsThen?: boolean;
+  /** A capture has recorded whether the source had further names. */
+  readonly knowsHardLinks?: boolean;
   /** Why the target stays as it is, although that may not be as it was at the point. */
   readonly left?: string;
   /** Why the file's state at the point cannot be read. The file then stays as it is and counts as failed. */
@@ -44,13 +47,15 @@ export class Selection {
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
   async *run(onPath?: () => void): AsyncGenerator<Selected[]> {
+    const spared = new Spared(this.request);
     let isEmpty = true;
     let untouched: Selected | undefined;
     for await (const paths of this.past.within(this.request, onPath)) {
       const batch: Selected[] = [];
       for (const each of paths) {
-        const selected = this.select(each);
+        let selected = this.select(each);
         if (!selected) continue;
+        if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
         if (!selected.isAsThen) this.noteRivals(selected);
         // A plan is held in memory, and a volume may have millions of files that the service never changed.
         if (!selected.isAsThen || each.live?.externallyChanged || this.hasRival(each)) batch.push(selected);
@@ -112,10 +117,13 @@ export class Selection {
     // An older record must not open a directory that was closed to the capture.
     if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
       return { ...plain, left: `It ${this.past.uncaptured}. It keeps its rights.` };
-    if (isInPlace) return { ...plain, source, note, isAsThen: isPlainDirectory || source.stamp !== undefined };
+    // Snapshots of version 0.3.0 have no hard links.
+    const knowsHardLinks = isCaptured === true && (!this.past.snapshot || this.past.snapshot.hasAllNames === true);
+    if (isInPlace)
+      return { ...plain, source, note, knowsHardLinks, isAsThen: isPlainDirectory || source.stamp !== undefined };
     const what = problemOfPath(target);
     const problem = what && new ArgumentInvalidError({ field: "target_path", problem: `leads to a path that ${what}` });
-    return { ...plain, source, note, problem };
+    return { ...plain, source, note, knowsHardLinks, problem };
   }
 
   private noteExtra(path: FilePath): void {

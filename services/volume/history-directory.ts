@@ -51,7 +51,7 @@ export async function openHistoryRoot(
     throw problem ? new HistoryRootError(`The history root ${historyRoot} ${problem}.`, { cause }) : cause;
   });
   // A local tree says nothing about the file system of its history.
-  return PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
+  return await PosixVolume.on(opened, volumeKind === "network" ? "network" : "auto", onDurabilityError);
 }
 
 const isInside = (inner: string, outer: string): boolean => path.relative(outer, inner).split("/")[0] !== "..";

@@ -2,6 +2,7 @@ import { type DirectoryRights, permissionsIn } from "../../model/acl.js";
 import { ancestorsOf, type FilePath, parentOf } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { FillStep } from "../../volume/fill/job.js";
+import { volumeUser } from "../../volume/user.js";
 import type { Plan } from "./plan.js";
 
 type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readonly mtimeNs: bigint | undefined };
@@ -15,8 +16,8 @@ export class Directories {
   /** "unread" until the record is found. Without it, a directory stays closed to other users. */
   private readonly recorded = new Map<FilePath, Recorded | "unread">();
 
-  constructor({ entries }: Plan) {
-    const all = new Set<FilePath>();
+  constructor({ entries, emptied }: Plan) {
+    const all = new Set(emptied.flatMap((path) => [path, ...ancestorsOf(path)]));
     for (const [path, { type }] of entries) {
       if (type === "directory") this.recorded.set(path, "unread");
       if (!all.has(parentOf(path) as FilePath)) for (const above of ancestorsOf(path)) all.add(above);
@@ -35,7 +36,7 @@ export class Directories {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
     // Root rebuilds for the owner of the volume, whose replicas have to write in these directories.
-    const own = { uid: process.geteuid!(), gid: process.getegid!() };
+    const own = volumeUser();
     const maker = own.uid === 0 && root.owner.uid !== 0 ? root.owner : own;
     for (const path of this.paths) {
       const recorded = this.recorded.get(path);
@@ -58,5 +59,5 @@ function madeIn(
   const { setgid, defaultAcl } = parent;
   const { mode, acl } = permissionsIn(parent, "directory", wanted);
   const owner = { uid: maker.uid, gid: setgid ? parent.owner.gid : maker.gid };
-  return { mode, rights: { owner, setgid, acl, defaultAcl } };
+  return { mode, rights: { owner, setgid, acl, defaultAcl, systemXattrs: undefined } };
 }

@@ -1,6 +1,6 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { sameSpecialBits, specialBitsIn } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
+import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/file-metadata.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
@@ -29,7 +29,12 @@ export async function capture(
       const object = await store.put(operation, `${part}x${read}`, live);
       await using kept = await store.open(object);
       const { sizeBytes } = await kept.stat();
-      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]);
+      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]).catch(
+        async (error: unknown) => {
+          await store.remove(object);
+          throw error;
+        },
+      );
       return { sha256, sizeBytes, body: { object, ...sums } };
     },
     discard: ({ body }) => ("object" in body ? store.remove(body.object) : undefined),
@@ -48,8 +53,8 @@ async function adopt(
   before: Stat,
   { operation, part }: { operation: OperationId; part: number },
 ): Promise<Outside | undefined> {
-  const { mode, owner, sizeBytes, mtimeNs } = before;
-  const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+  const { sizeBytes, mtimeNs } = before;
+  const metadata = metadataOf(before, await volume.extended(live));
   const object = await unless(["EPERM", "EXDEV"], store.adopt(operation, `${part}x0`, live));
   if (!object) return undefined;
   try {
@@ -61,8 +66,10 @@ async function adopt(
       const what = "The volume has no free space for a copy of this file, and another program is writing to it.";
       throw new VolumeFullError(undefined, what, {}, "stop that program or free some space, then try again");
     }
-    const special = sameSpecialBits(before, after) ? specialBitsIn(before) : undefined;
-    return { content: { sha256, sizeBytes, mode, ...special, owner, xattrs, acl, body: { object } }, mtimeNs };
+    // A write that keeps size and time still clears the privileges of a file.
+    const isSame = sameMetadata(metadata, metadataOf(after, await volume.extended(live)));
+    const attributes = isSame ? metadata : withoutPrivileges(metadata);
+    return { content: { sha256, sizeBytes, ...attributes, body: { object } }, mtimeNs };
   } catch (error) {
     await store.remove(object);
     throw error;
