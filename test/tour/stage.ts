@@ -107,6 +107,7 @@ export class Stage {
 
   /** Where the history lies in a cell with a history root. Other cells move it there, and back. */
   historyRoot(host: number): string {
+    if (this.cell.isTight) return `${this.home}/history`;
     const { mounts, historyMounts = mounts } = this.cell;
     return `${historyMounts[host]}/${path.basename(this.shares[host]!)}-history`;
   }
