@@ -15,7 +15,7 @@ test("a capture reads no holes, and leaves out a huge file that has little else"
   execFileSync("sh", ["-ec", `${script}; truncate -s 1T lastlog; echo x >> lastlog`], { cwd: world.root });
   await settle(world.root);
   const beforeBytes = readBytes();
-  assert.deepEqual(await capture(core), ["sparse lastlog", "new image"]);
+  assert.deepEqual(await capture(core), ["new image", "sparse lastlog"]);
   await core.history.compact();
   assert(readBytes() - beforeBytes < 24 * 1024 ** 2, `${readBytes() - beforeBytes} bytes were read`);
   assert((await bytesOf(core, "image")).equals(fs.readFileSync(`${world.root}/image`)));
