@@ -1427,9 +1427,13 @@ type StatusSummary struct {
 	// True while an alarm is open at, above or below the path. Captured damage does not differ from the history.
 	AlarmOpen bool `protobuf:"varint,31,opt,name=alarm_open,json=alarmOpen,proto3" json:"alarm_open,omitempty"`
 	// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
-	Safe          bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Safe bool `protobuf:"varint,32,opt,name=safe,proto3" json:"safe,omitempty"`
+	// How many directories have files that the service could not restore in place. With any, `safe` is false.
+	DirectoriesUnrestorable int64 `protobuf:"varint,60,opt,name=directories_unrestorable,json=directoriesUnrestorable,proto3" json:"directories_unrestorable,omitempty"`
+	// For people: the first of those with the cause, and whether a restore of the whole tree would lack space.
+	RestoreWarnings []string `protobuf:"bytes,61,rep,name=restore_warnings,json=restoreWarnings,proto3" json:"restore_warnings,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatusSummary) Reset() {
@@ -1558,6 +1562,20 @@ func (x *StatusSummary) GetSafe() bool {
 		return x.Safe
 	}
 	return false
+}
+
+func (x *StatusSummary) GetDirectoriesUnrestorable() int64 {
+	if x != nil {
+		return x.DirectoriesUnrestorable
+	}
+	return 0
+}
+
+func (x *StatusSummary) GetRestoreWarnings() []string {
+	if x != nil {
+		return x.RestoreWarnings
+	}
+	return nil
 }
 
 // One event of a comparison.
@@ -1871,7 +1889,8 @@ type SetCaptureScheduleRequest struct {
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The tree. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// As in StartCaptureRequest, and at most 16 KiB in all. Captures, snapshots and GetStatus of the tree use them, too.
+	// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore counts by its compressed size.
+	// Captures, snapshots and GetStatus of the tree use them, too.
 	Exclude []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
 	Interval *durationpb.Duration `protobuf:"bytes,4,opt,name=interval,proto3" json:"interval,omitempty"`
@@ -2565,7 +2584,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12#\n" +
 	"\rentries_below\x18\x05 \x01(\x03R\fentriesBelow\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\xac\x04\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\x92\x05\n" +
 	"\rStatusSummary\x12)\n" +
 	"\x10entries_examined\x18\x01 \x01(\x03R\x0fentriesExamined\x12/\n" +
 	"\x13entries_unprotected\x18\x02 \x01(\x03R\x12entriesUnprotected\x12'\n" +
@@ -2584,7 +2603,9 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"protection\x12\x1d\n" +
 	"\n" +
 	"alarm_open\x18\x1f \x01(\bR\talarmOpen\x12\x12\n" +
-	"\x04safe\x18  \x01(\bR\x04safe\"\xf9\x01\n" +
+	"\x04safe\x18  \x01(\bR\x04safe\x129\n" +
+	"\x18directories_unrestorable\x18< \x01(\x03R\x17directoriesUnrestorable\x12)\n" +
+	"\x10restore_warnings\x18= \x03(\tR\x0frestoreWarnings\"\xf9\x01\n" +
 	"\x11GetStatusResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x18.safefile.v1.StatusEntryH\x00R\x05entry\x127\n" +
 	"\aproblem\x18\x02 \x01(\v2\x1b.safefile.v1.CaptureProblemH\x00R\aproblem\x128\n" +

@@ -427,6 +427,71 @@ func (IncidentKind) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_common_proto_rawDescGZIP(), []int{4}
 }
 
+// The signs of damage.
+type AlarmEvidenceKind int32
+
+const (
+	// Never sent.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_UNSPECIFIED AlarmEvidenceKind = 0
+	// Files have lost the magic number of their format, or are no text any more.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_TYPE_LOST AlarmEvidenceKind = 1
+	// The first bytes of files compressed before, and no longer do.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_INCOMPRESSIBLE AlarmEvidenceKind = 2
+	// Files are gone, and files with their names and a new suffix have unrelated contents.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_NEW_SUFFIX AlarmEvidenceKind = 3
+	// Files have no bytes left.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_EMPTIED AlarmEvidenceKind = 4
+	// Nine tenths of the files below a directory are deleted, or have unrelated contents.
+	AlarmEvidenceKind_ALARM_EVIDENCE_KIND_DIRECTORY_LOST AlarmEvidenceKind = 5
+)
+
+// Enum value maps for AlarmEvidenceKind.
+var (
+	AlarmEvidenceKind_name = map[int32]string{
+		0: "ALARM_EVIDENCE_KIND_UNSPECIFIED",
+		1: "ALARM_EVIDENCE_KIND_TYPE_LOST",
+		2: "ALARM_EVIDENCE_KIND_INCOMPRESSIBLE",
+		3: "ALARM_EVIDENCE_KIND_NEW_SUFFIX",
+		4: "ALARM_EVIDENCE_KIND_EMPTIED",
+		5: "ALARM_EVIDENCE_KIND_DIRECTORY_LOST",
+	}
+	AlarmEvidenceKind_value = map[string]int32{
+		"ALARM_EVIDENCE_KIND_UNSPECIFIED":    0,
+		"ALARM_EVIDENCE_KIND_TYPE_LOST":      1,
+		"ALARM_EVIDENCE_KIND_INCOMPRESSIBLE": 2,
+		"ALARM_EVIDENCE_KIND_NEW_SUFFIX":     3,
+		"ALARM_EVIDENCE_KIND_EMPTIED":        4,
+		"ALARM_EVIDENCE_KIND_DIRECTORY_LOST": 5,
+	}
+)
+
+func (x AlarmEvidenceKind) Enum() *AlarmEvidenceKind {
+	p := new(AlarmEvidenceKind)
+	*p = x
+	return p
+}
+
+func (x AlarmEvidenceKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AlarmEvidenceKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_common_proto_enumTypes[5].Descriptor()
+}
+
+func (AlarmEvidenceKind) Type() protoreflect.EnumType {
+	return &file_safefile_v1_common_proto_enumTypes[5]
+}
+
+func (x AlarmEvidenceKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AlarmEvidenceKind.Descriptor instead.
+func (AlarmEvidenceKind) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{5}
+}
+
 // A file, directory or other entry of a volume as it is now.
 type FileInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -459,7 +524,7 @@ type FileInfo struct {
 	// replaced it. The next change through the service keeps it as an EXTERNAL revision first.
 	ExternallyChanged bool `protobuf:"varint,11,opt,name=externally_changed,json=externallyChanged,proto3" json:"externally_changed,omitempty"`
 	// Extended attributes of a regular file, by name without the prefix "user.". Only StatFile and changes return them;
-	// lists do not.
+	// lists do not. After version 0.4.0, StatFile and StatPast also return those of a directory.
 	Xattrs map[string][]byte `protobuf:"bytes,12,rep,name=xattrs,proto3" json:"xattrs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The id of the user that owns it. Only root may give files away, so after a change by a replica that runs as another
 	// user it may be that user. Unset for the root directory.
@@ -474,7 +539,11 @@ type FileInfo struct {
 	HardLinkId string `protobuf:"bytes,41,opt,name=hard_link_id,json=hardLinkId,proto3" json:"hard_link_id,omitempty"`
 	// For an entry that was reached through a deployed path: its path in the release. Its history is that of this path,
 	// so `revision` is zero.
-	ReleasePath   string `protobuf:"bytes,50,opt,name=release_path,json=releasePath,proto3" json:"release_path,omitempty"`
+	ReleasePath string `protobuf:"bytes,50,opt,name=release_path,json=releasePath,proto3" json:"release_path,omitempty"`
+	// Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
+	// permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
+	// are its mask. Unset in lists, and from a server up to version 0.4.0.
+	PlainMode     *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +704,13 @@ func (x *FileInfo) GetReleasePath() string {
 	return ""
 }
 
+func (x *FileInfo) GetPlainMode() uint32 {
+	if x != nil && x.PlainMode != nil {
+		return *x.PlainMode
+	}
+	return 0
+}
+
 // The immutable content and attributes of a path after one operation.
 type Revision struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -690,8 +766,11 @@ type Revision struct {
 	CapturedBy string `protobuf:"bytes,31,opt,name=captured_by,json=capturedBy,proto3" json:"captured_by,omitempty"`
 	// True when another program kept changing the file while these bytes were read. They may mix several of its states.
 	Unsteady bool `protobuf:"varint,40,opt,name=unsteady,proto3" json:"unsteady,omitempty"`
-	// True when a capture has found only another modification time, or new hard links. All else is as in the revision before.
-	Minor         bool `protobuf:"varint,41,opt,name=minor,proto3" json:"minor,omitempty"`
+	// True when a capture has found only another modification time, new hard links, or attributes that the revision
+	// before has not recorded. All else is as in that one.
+	Minor bool `protobuf:"varint,41,opt,name=minor,proto3" json:"minor,omitempty"`
+	// As in FileInfo. Only ReadRevision is sure to set it.
+	PlainMode     *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +971,13 @@ func (x *Revision) GetMinor() bool {
 		return x.Minor
 	}
 	return false
+}
+
+func (x *Revision) GetPlainMode() uint32 {
+	if x != nil && x.PlainMode != nil {
+		return *x.PlainMode
+	}
+	return 0
 }
 
 // The other end of a move. Both fields are empty when the caller may not read that path.
@@ -1212,7 +1298,14 @@ type MutationResult struct {
 	OwnersNotKept int64 `protobuf:"varint,10,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	// What the change could not do as asked, for people: a special file that a copy has skipped, or a moved file that has a
 	// new inode. After 100, the last one counts the rest. Empty when `replayed`, and from a server up to version 0.3.0.
-	Warnings      []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,11,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
+	// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
+	// `replayed` or `validated_only`, and from a server up to version 0.4.0.
+	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
+	// How many existing files a write has given a mode with more rights to read or write for the group or for others.
+	// Zero in the same cases, and for a caller that may not read the files.
+	ModesWidened  int64 `protobuf:"varint,71,opt,name=modes_widened,json=modesWidened,proto3" json:"modes_widened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1322,6 +1415,20 @@ func (x *MutationResult) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *MutationResult) GetAttributesNotKept() int64 {
+	if x != nil {
+		return x.AttributesNotKept
+	}
+	return 0
+}
+
+func (x *MutationResult) GetModesWidened() int64 {
+	if x != nil {
+		return x.ModesWidened
+	}
+	return 0
 }
 
 // The first message of a download: describes the content that follows.
@@ -1720,13 +1827,13 @@ type Alarm struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The files that the good state has.
 	Files int64 `protobuf:"varint,1,opt,name=files,proto3" json:"files,omitempty"`
-	// How many of them other programs have deleted or renamed.
+	// How many of them other programs have deleted, or moved out of the tree.
 	FilesDeleted int64 `protobuf:"varint,2,opt,name=files_deleted,json=filesDeleted,proto3" json:"files_deleted,omitempty"`
 	// How many of them they have given another content.
 	FilesRewritten int64 `protobuf:"varint,3,opt,name=files_rewritten,json=filesRewritten,proto3" json:"files_rewritten,omitempty"`
 	// True when nothing is at the path any more.
 	Gone bool `protobuf:"varint,4,opt,name=gone,proto3" json:"gone,omitempty"`
-	// The capture that has found it. Empty for the capture of a snapshot.
+	// The capture that has found it. Empty for the capture of a snapshot, and if the volume was too full for a job.
 	CaptureId string `protobuf:"bytes,5,opt,name=capture_id,json=captureId,proto3" json:"capture_id,omitempty"`
 	// The name of the snapshot that has the last good state. It is kept while the incident is open.
 	Snapshot string `protobuf:"bytes,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
@@ -1734,7 +1841,13 @@ type Alarm struct {
 	SnapshotTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
 	// The command that goes back, quoted for a shell: a restore of the tree from `snapshot` with `delete_extra` and
 	// `keep_times`.
-	Command       string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
+	Command string `protobuf:"bytes,8,opt,name=command,proto3" json:"command,omitempty"`
+	// What tells the damage from ordinary work. Empty if only the counts do, for an alarm of a version before 0.5, and on
+	// a rebuilt volume.
+	Evidence []*AlarmEvidence `protobuf:"bytes,9,rep,name=evidence,proto3" json:"evidence,omitempty"`
+	// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
+	// part of the damage. It is kept while the incident is open.
+	LaterSnapshot string `protobuf:"bytes,10,opt,name=later_snapshot,json=laterSnapshot,proto3" json:"later_snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1825,6 +1938,111 @@ func (x *Alarm) GetCommand() string {
 	return ""
 }
 
+func (x *Alarm) GetEvidence() []*AlarmEvidence {
+	if x != nil {
+		return x.Evidence
+	}
+	return nil
+}
+
+func (x *Alarm) GetLaterSnapshot() string {
+	if x != nil {
+		return x.LaterSnapshot
+	}
+	return ""
+}
+
+// One sign of damage, and where it was found.
+type AlarmEvidence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What was found.
+	Kind AlarmEvidenceKind `protobuf:"varint,1,opt,name=kind,proto3,enum=safefile.v1.AlarmEvidenceKind" json:"kind,omitempty"`
+	// How many files show it. Above 512 it may be an estimate from a sample.
+	Files int64 `protobuf:"varint,2,opt,name=files,proto3" json:"files,omitempty"`
+	// The deepest path at or above all these files.
+	Path string `protobuf:"bytes,3,opt,name=path,proto3" json:"path,omitempty"`
+	// One of these files, by its path in the good state. Empty for DIRECTORY_LOST.
+	Example string `protobuf:"bytes,4,opt,name=example,proto3" json:"example,omitempty"`
+	// For NEW_SUFFIX: the suffix with its dot, if many of the files share one.
+	Suffix string `protobuf:"bytes,5,opt,name=suffix,proto3" json:"suffix,omitempty"`
+	// All of this as a sentence for people.
+	Description   string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlarmEvidence) Reset() {
+	*x = AlarmEvidence{}
+	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlarmEvidence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlarmEvidence) ProtoMessage() {}
+
+func (x *AlarmEvidence) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlarmEvidence.ProtoReflect.Descriptor instead.
+func (*AlarmEvidence) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AlarmEvidence) GetKind() AlarmEvidenceKind {
+	if x != nil {
+		return x.Kind
+	}
+	return AlarmEvidenceKind_ALARM_EVIDENCE_KIND_UNSPECIFIED
+}
+
+func (x *AlarmEvidence) GetFiles() int64 {
+	if x != nil {
+		return x.Files
+	}
+	return 0
+}
+
+func (x *AlarmEvidence) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AlarmEvidence) GetExample() string {
+	if x != nil {
+		return x.Example
+	}
+	return ""
+}
+
+func (x *AlarmEvidence) GetSuffix() string {
+	if x != nil {
+		return x.Suffix
+	}
+	return ""
+}
+
+func (x *AlarmEvidence) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
 // A point in the past.
 type Point struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1842,7 +2060,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	mi := &file_safefile_v1_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +2072,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	mi := &file_safefile_v1_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +2085,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Point) GetKind() isPoint_Kind {
@@ -1936,7 +2154,7 @@ var File_safefile_v1_common_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa1\x05\n" +
+	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\x05\n" +
 	"\bFileInfo\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12)\n" +
@@ -1960,12 +2178,15 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\bunsteady\x18( \x01(\bR\bunsteady\x12 \n" +
 	"\fhard_link_id\x18) \x01(\tR\n" +
 	"hardLinkId\x12!\n" +
-	"\frelease_path\x182 \x01(\tR\vreleasePath\x1a9\n" +
+	"\frelease_path\x182 \x01(\tR\vreleasePath\x12\"\n" +
+	"\n" +
+	"plain_mode\x18F \x01(\rH\x02R\tplainMode\x88\x01\x01\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
 	"\x04_uidB\x06\n" +
-	"\x04_gid\"\x90\a\n" +
+	"\x04_gidB\r\n" +
+	"\v_plain_mode\"\xc3\a\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -1997,10 +2218,13 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\vcaptured_by\x18\x1f \x01(\tR\n" +
 	"capturedBy\x12\x1a\n" +
 	"\bunsteady\x18( \x01(\bR\bunsteady\x12\x14\n" +
-	"\x05minor\x18) \x01(\bR\x05minor\x1a9\n" +
+	"\x05minor\x18) \x01(\bR\x05minor\x12\"\n" +
+	"\n" +
+	"plain_mode\x18F \x01(\rH\x00R\tplainMode\x88\x01\x01\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"9\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\r\n" +
+	"\v_plain_mode\"9\n" +
 	"\aMoveEnd\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\"X\n" +
@@ -2024,7 +2248,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\vStageTiming\x12(\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x12.safefile.v1.StageR\x05stage\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xad\x03\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x82\x04\n" +
 	"\x0eMutationResult\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12'\n" +
@@ -2038,7 +2262,9 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x0evalidated_only\x18\t \x01(\bR\rvalidatedOnly\x12&\n" +
 	"\x0fowners_not_kept\x18\n" +
 	" \x01(\x03R\rownersNotKept\x12\x1a\n" +
-	"\bwarnings\x18\v \x03(\tR\bwarnings\"\xad\x02\n" +
+	"\bwarnings\x18\v \x03(\tR\bwarnings\x12.\n" +
+	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
+	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\"\xad\x02\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +
@@ -2077,7 +2303,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\brevision\x18\v \x01(\x03R\brevision\x12\x18\n" +
 	"\amessage\x18\f \x01(\tR\amessage\x12\x19\n" +
 	"\btrace_id\x18\r \x01(\tR\atraceId\x12(\n" +
-	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\x95\x02\n" +
+	"\x05alarm\x18\x0e \x01(\v2\x12.safefile.v1.AlarmR\x05alarm\"\xf4\x02\n" +
 	"\x05Alarm\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x03R\x05files\x12#\n" +
 	"\rfiles_deleted\x18\x02 \x01(\x03R\ffilesDeleted\x12'\n" +
@@ -2087,7 +2313,17 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"capture_id\x18\x05 \x01(\tR\tcaptureId\x12\x1a\n" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12?\n" +
 	"\rsnapshot_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x12\x18\n" +
-	"\acommand\x18\b \x01(\tR\acommand\"\x7f\n" +
+	"\acommand\x18\b \x01(\tR\acommand\x126\n" +
+	"\bevidence\x18\t \x03(\v2\x1a.safefile.v1.AlarmEvidenceR\bevidence\x12%\n" +
+	"\x0elater_snapshot\x18\n" +
+	" \x01(\tR\rlaterSnapshot\"\xc1\x01\n" +
+	"\rAlarmEvidence\x122\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1e.safefile.v1.AlarmEvidenceKindR\x04kind\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\x03R\x05files\x12\x12\n" +
+	"\x04path\x18\x03 \x01(\tR\x04path\x12\x18\n" +
+	"\aexample\x18\x04 \x01(\tR\aexample\x12\x16\n" +
+	"\x06suffix\x18\x05 \x01(\tR\x06suffix\x12 \n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"\x7f\n" +
 	"\x05Point\x120\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x12\x1e\n" +
 	"\toperation\x18\x02 \x01(\tH\x00R\toperation\x12\x1c\n" +
@@ -2147,7 +2383,14 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x14INCIDENT_KIND_ACCESS\x10\v\x12\x19\n" +
 	"\x15INCIDENT_KIND_CAPTURE\x10\f\x12\x18\n" +
 	"\x14INCIDENT_KIND_MIRROR\x10\r\x12\x17\n" +
-	"\x13INCIDENT_KIND_ALARM\x10\x0eB\xaa\x01\n" +
+	"\x13INCIDENT_KIND_ALARM\x10\x0e*\xf0\x01\n" +
+	"\x11AlarmEvidenceKind\x12#\n" +
+	"\x1fALARM_EVIDENCE_KIND_UNSPECIFIED\x10\x00\x12!\n" +
+	"\x1dALARM_EVIDENCE_KIND_TYPE_LOST\x10\x01\x12&\n" +
+	"\"ALARM_EVIDENCE_KIND_INCOMPRESSIBLE\x10\x02\x12\"\n" +
+	"\x1eALARM_EVIDENCE_KIND_NEW_SUFFIX\x10\x03\x12\x1f\n" +
+	"\x1bALARM_EVIDENCE_KIND_EMPTIED\x10\x04\x12&\n" +
+	"\"ALARM_EVIDENCE_KIND_DIRECTORY_LOST\x10\x05B\xaa\x01\n" +
 	"\x0fcom.safefile.v1B\vCommonProtoP\x01Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1\xa2\x02\x03SXX\xaa\x02\vSafefile.V1\xca\x02\vSafefile\\V1\xe2\x02\x17Safefile\\V1\\GPBMetadata\xea\x02\fSafefile::V1b\x06proto3"
 
 var (
@@ -2162,65 +2405,69 @@ func file_safefile_v1_common_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_common_proto_rawDescData
 }
 
-var file_safefile_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_safefile_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_safefile_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_safefile_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_safefile_v1_common_proto_goTypes = []any{
 	(Outcome)(0),                  // 0: safefile.v1.Outcome
 	(Stage)(0),                    // 1: safefile.v1.Stage
 	(FileType)(0),                 // 2: safefile.v1.FileType
 	(RevisionKind)(0),             // 3: safefile.v1.RevisionKind
 	(IncidentKind)(0),             // 4: safefile.v1.IncidentKind
-	(*FileInfo)(nil),              // 5: safefile.v1.FileInfo
-	(*Revision)(nil),              // 6: safefile.v1.Revision
-	(*MoveEnd)(nil),               // 7: safefile.v1.MoveEnd
-	(*Precondition)(nil),          // 8: safefile.v1.Precondition
-	(*MutationOptions)(nil),       // 9: safefile.v1.MutationOptions
-	(*StageTiming)(nil),           // 10: safefile.v1.StageTiming
-	(*MutationResult)(nil),        // 11: safefile.v1.MutationResult
-	(*ContentHeader)(nil),         // 12: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),          // 13: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),        // 14: safefile.v1.ContentTrailer
-	(*Incident)(nil),              // 15: safefile.v1.Incident
-	(*Alarm)(nil),                 // 16: safefile.v1.Alarm
-	(*Point)(nil),                 // 17: safefile.v1.Point
-	nil,                           // 18: safefile.v1.FileInfo.XattrsEntry
-	nil,                           // 19: safefile.v1.Revision.LabelsEntry
-	nil,                           // 20: safefile.v1.MutationOptions.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 22: google.protobuf.Duration
+	(AlarmEvidenceKind)(0),        // 5: safefile.v1.AlarmEvidenceKind
+	(*FileInfo)(nil),              // 6: safefile.v1.FileInfo
+	(*Revision)(nil),              // 7: safefile.v1.Revision
+	(*MoveEnd)(nil),               // 8: safefile.v1.MoveEnd
+	(*Precondition)(nil),          // 9: safefile.v1.Precondition
+	(*MutationOptions)(nil),       // 10: safefile.v1.MutationOptions
+	(*StageTiming)(nil),           // 11: safefile.v1.StageTiming
+	(*MutationResult)(nil),        // 12: safefile.v1.MutationResult
+	(*ContentHeader)(nil),         // 13: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),          // 14: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),        // 15: safefile.v1.ContentTrailer
+	(*Incident)(nil),              // 16: safefile.v1.Incident
+	(*Alarm)(nil),                 // 17: safefile.v1.Alarm
+	(*AlarmEvidence)(nil),         // 18: safefile.v1.AlarmEvidence
+	(*Point)(nil),                 // 19: safefile.v1.Point
+	nil,                           // 20: safefile.v1.FileInfo.XattrsEntry
+	nil,                           // 21: safefile.v1.Revision.LabelsEntry
+	nil,                           // 22: safefile.v1.MutationOptions.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
 }
 var file_safefile_v1_common_proto_depIdxs = []int32{
 	2,  // 0: safefile.v1.FileInfo.type:type_name -> safefile.v1.FileType
-	21, // 1: safefile.v1.FileInfo.update_time:type_name -> google.protobuf.Timestamp
-	18, // 2: safefile.v1.FileInfo.xattrs:type_name -> safefile.v1.FileInfo.XattrsEntry
+	23, // 1: safefile.v1.FileInfo.update_time:type_name -> google.protobuf.Timestamp
+	20, // 2: safefile.v1.FileInfo.xattrs:type_name -> safefile.v1.FileInfo.XattrsEntry
 	3,  // 3: safefile.v1.Revision.kind:type_name -> safefile.v1.RevisionKind
-	21, // 4: safefile.v1.Revision.create_time:type_name -> google.protobuf.Timestamp
-	19, // 5: safefile.v1.Revision.labels:type_name -> safefile.v1.Revision.LabelsEntry
-	21, // 6: safefile.v1.Revision.update_time:type_name -> google.protobuf.Timestamp
-	7,  // 7: safefile.v1.Revision.moved_from:type_name -> safefile.v1.MoveEnd
-	7,  // 8: safefile.v1.Revision.moved_to:type_name -> safefile.v1.MoveEnd
-	8,  // 9: safefile.v1.MutationOptions.precondition:type_name -> safefile.v1.Precondition
-	22, // 10: safefile.v1.MutationOptions.lock_wait:type_name -> google.protobuf.Duration
-	20, // 11: safefile.v1.MutationOptions.labels:type_name -> safefile.v1.MutationOptions.LabelsEntry
+	23, // 4: safefile.v1.Revision.create_time:type_name -> google.protobuf.Timestamp
+	21, // 5: safefile.v1.Revision.labels:type_name -> safefile.v1.Revision.LabelsEntry
+	23, // 6: safefile.v1.Revision.update_time:type_name -> google.protobuf.Timestamp
+	8,  // 7: safefile.v1.Revision.moved_from:type_name -> safefile.v1.MoveEnd
+	8,  // 8: safefile.v1.Revision.moved_to:type_name -> safefile.v1.MoveEnd
+	9,  // 9: safefile.v1.MutationOptions.precondition:type_name -> safefile.v1.Precondition
+	24, // 10: safefile.v1.MutationOptions.lock_wait:type_name -> google.protobuf.Duration
+	22, // 11: safefile.v1.MutationOptions.labels:type_name -> safefile.v1.MutationOptions.LabelsEntry
 	1,  // 12: safefile.v1.StageTiming.stage:type_name -> safefile.v1.Stage
-	22, // 13: safefile.v1.StageTiming.duration:type_name -> google.protobuf.Duration
-	5,  // 14: safefile.v1.MutationResult.file:type_name -> safefile.v1.FileInfo
-	6,  // 15: safefile.v1.MutationResult.revision:type_name -> safefile.v1.Revision
-	10, // 16: safefile.v1.MutationResult.stages:type_name -> safefile.v1.StageTiming
-	5,  // 17: safefile.v1.ContentHeader.file:type_name -> safefile.v1.FileInfo
-	6,  // 18: safefile.v1.ContentHeader.revision:type_name -> safefile.v1.Revision
+	24, // 13: safefile.v1.StageTiming.duration:type_name -> google.protobuf.Duration
+	6,  // 14: safefile.v1.MutationResult.file:type_name -> safefile.v1.FileInfo
+	7,  // 15: safefile.v1.MutationResult.revision:type_name -> safefile.v1.Revision
+	11, // 16: safefile.v1.MutationResult.stages:type_name -> safefile.v1.StageTiming
+	6,  // 17: safefile.v1.ContentHeader.file:type_name -> safefile.v1.FileInfo
+	7,  // 18: safefile.v1.ContentHeader.revision:type_name -> safefile.v1.Revision
 	4,  // 19: safefile.v1.Incident.kind:type_name -> safefile.v1.IncidentKind
-	21, // 20: safefile.v1.Incident.create_time:type_name -> google.protobuf.Timestamp
-	21, // 21: safefile.v1.Incident.resolve_time:type_name -> google.protobuf.Timestamp
+	23, // 20: safefile.v1.Incident.create_time:type_name -> google.protobuf.Timestamp
+	23, // 21: safefile.v1.Incident.resolve_time:type_name -> google.protobuf.Timestamp
 	0,  // 22: safefile.v1.Incident.outcome:type_name -> safefile.v1.Outcome
-	16, // 23: safefile.v1.Incident.alarm:type_name -> safefile.v1.Alarm
-	21, // 24: safefile.v1.Alarm.snapshot_time:type_name -> google.protobuf.Timestamp
-	21, // 25: safefile.v1.Point.time:type_name -> google.protobuf.Timestamp
-	26, // [26:26] is the sub-list for method output_type
-	26, // [26:26] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	17, // 23: safefile.v1.Incident.alarm:type_name -> safefile.v1.Alarm
+	23, // 24: safefile.v1.Alarm.snapshot_time:type_name -> google.protobuf.Timestamp
+	18, // 25: safefile.v1.Alarm.evidence:type_name -> safefile.v1.AlarmEvidence
+	5,  // 26: safefile.v1.AlarmEvidence.kind:type_name -> safefile.v1.AlarmEvidenceKind
+	23, // 27: safefile.v1.Point.time:type_name -> google.protobuf.Timestamp
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_common_proto_init() }
@@ -2229,9 +2476,10 @@ func file_safefile_v1_common_proto_init() {
 		return
 	}
 	file_safefile_v1_common_proto_msgTypes[0].OneofWrappers = []any{}
+	file_safefile_v1_common_proto_msgTypes[1].OneofWrappers = []any{}
 	file_safefile_v1_common_proto_msgTypes[3].OneofWrappers = []any{}
 	file_safefile_v1_common_proto_msgTypes[8].OneofWrappers = []any{}
-	file_safefile_v1_common_proto_msgTypes[12].OneofWrappers = []any{
+	file_safefile_v1_common_proto_msgTypes[13].OneofWrappers = []any{
 		(*Point_Time)(nil),
 		(*Point_Operation)(nil),
 		(*Point_Snapshot)(nil),
@@ -2241,8 +2489,8 @@ func file_safefile_v1_common_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_common_proto_rawDesc), len(file_safefile_v1_common_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   16,
+			NumEnums:      6,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

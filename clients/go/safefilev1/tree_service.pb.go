@@ -1398,6 +1398,8 @@ type TreeJobProgress struct {
 	// As in MutationResult, for all batches. It lacks a batch whose replica died right after the commit.
 	OwnersNotKept int64 `protobuf:"varint,6,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	// As in MutationResult, for all batches. It lacks the same batches.
+	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
+	// As in MutationResult, for all batches. It lacks the same batches.
 	Warnings []string `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	// True once the job has ended and has done all that was asked. A replica up to version 0.4.0 sets neither this field
 	// nor `incomplete_error`.
@@ -1476,6 +1478,13 @@ func (x *TreeJobProgress) GetBatchesDone() int64 {
 func (x *TreeJobProgress) GetOwnersNotKept() int64 {
 	if x != nil {
 		return x.OwnersNotKept
+	}
+	return 0
+}
+
+func (x *TreeJobProgress) GetAttributesNotKept() int64 {
+	if x != nil {
+		return x.AttributesNotKept
 	}
 	return 0
 }
@@ -2136,14 +2145,15 @@ const file_safefile_v1_tree_service_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +
 	"\x14StartTreeJobResponse\x12&\n" +
-	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\xe8\x02\n" +
+	"\x03job\x18\x01 \x01(\v2\x14.safefile.v1.TreeJobR\x03job\"\x98\x03\n" +
 	"\x0fTreeJobProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.TreeJobStateR\x05state\x12\x1a\n" +
 	"\bcounting\x18\x02 \x01(\bR\bcounting\x12#\n" +
 	"\rentries_total\x18\x03 \x01(\x03R\fentriesTotal\x12!\n" +
 	"\fentries_done\x18\x04 \x01(\x03R\ventriesDone\x12!\n" +
 	"\fbatches_done\x18\x05 \x01(\x03R\vbatchesDone\x12&\n" +
-	"\x0fowners_not_kept\x18\x06 \x01(\x03R\rownersNotKept\x12\x1a\n" +
+	"\x0fowners_not_kept\x18\x06 \x01(\x03R\rownersNotKept\x12.\n" +
+	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12\x1a\n" +
 	"\bwarnings\x18\a \x03(\tR\bwarnings\x12\x1a\n" +
 	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
 	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\"\xab\x03\n" +

@@ -144,7 +144,7 @@ class MoveEnd(_message.Message):
     def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., depth: _Optional[int] = ...) -> None: ...
 
 class DirectoryRights(_message.Message):
-    __slots__ = ("uid", "gid", "setgid", "acl", "default_acl", "sticky", "xattrs")
+    __slots__ = ("uid", "gid", "setgid", "acl", "default_acl", "sticky", "xattrs", "system_xattrs")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -159,6 +159,7 @@ class DirectoryRights(_message.Message):
     DEFAULT_ACL_FIELD_NUMBER: _ClassVar[int]
     STICKY_FIELD_NUMBER: _ClassVar[int]
     XATTRS_FIELD_NUMBER: _ClassVar[int]
+    SYSTEM_XATTRS_FIELD_NUMBER: _ClassVar[int]
     uid: int
     gid: int
     setgid: bool
@@ -166,10 +167,24 @@ class DirectoryRights(_message.Message):
     default_acl: bytes
     sticky: bool
     xattrs: _containers.ScalarMap[str, bytes]
-    def __init__(self, uid: _Optional[int] = ..., gid: _Optional[int] = ..., setgid: _Optional[bool] = ..., acl: _Optional[bytes] = ..., default_acl: _Optional[bytes] = ..., sticky: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ...) -> None: ...
+    system_xattrs: SystemXattrs
+    def __init__(self, uid: _Optional[int] = ..., gid: _Optional[int] = ..., setgid: _Optional[bool] = ..., acl: _Optional[bytes] = ..., default_acl: _Optional[bytes] = ..., sticky: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., system_xattrs: _Optional[_Union[SystemXattrs, _Mapping]] = ...) -> None: ...
+
+class SystemXattrs(_message.Message):
+    __slots__ = ("values",)
+    class ValuesEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: bytes
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
+    VALUES_FIELD_NUMBER: _ClassVar[int]
+    values: _containers.ScalarMap[str, bytes]
+    def __init__(self, values: _Optional[_Mapping[str, bytes]] = ...) -> None: ...
 
 class Content(_message.Message):
-    __slots__ = ("sha256", "size_bytes", "mode", "inline", "object", "own", "xattrs", "uid", "gid", "acl", "link_target", "block_bytes", "block_crc32c", "loan", "special_bits", "unsteady", "hard_link")
+    __slots__ = ("sha256", "size_bytes", "mode", "inline", "object", "own", "xattrs", "uid", "gid", "acl", "link_target", "system_xattrs", "block_bytes", "block_crc32c", "loan", "special_bits", "unsteady", "hard_link")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -188,6 +203,7 @@ class Content(_message.Message):
     GID_FIELD_NUMBER: _ClassVar[int]
     ACL_FIELD_NUMBER: _ClassVar[int]
     LINK_TARGET_FIELD_NUMBER: _ClassVar[int]
+    SYSTEM_XATTRS_FIELD_NUMBER: _ClassVar[int]
     BLOCK_BYTES_FIELD_NUMBER: _ClassVar[int]
     BLOCK_CRC32C_FIELD_NUMBER: _ClassVar[int]
     LOAN_FIELD_NUMBER: _ClassVar[int]
@@ -205,13 +221,14 @@ class Content(_message.Message):
     gid: int
     acl: bytes
     link_target: bytes
+    system_xattrs: SystemXattrs
     block_bytes: int
     block_crc32c: bytes
     loan: Loan
     special_bits: int
     unsteady: bool
     hard_link: int
-    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., inline: _Optional[bytes] = ..., object: _Optional[str] = ..., own: _Optional[bytes] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., acl: _Optional[bytes] = ..., link_target: _Optional[bytes] = ..., block_bytes: _Optional[int] = ..., block_crc32c: _Optional[bytes] = ..., loan: _Optional[_Union[Loan, _Mapping]] = ..., special_bits: _Optional[int] = ..., unsteady: _Optional[bool] = ..., hard_link: _Optional[int] = ...) -> None: ...
+    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., inline: _Optional[bytes] = ..., object: _Optional[str] = ..., own: _Optional[bytes] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., acl: _Optional[bytes] = ..., link_target: _Optional[bytes] = ..., system_xattrs: _Optional[_Union[SystemXattrs, _Mapping]] = ..., block_bytes: _Optional[int] = ..., block_crc32c: _Optional[bytes] = ..., loan: _Optional[_Union[Loan, _Mapping]] = ..., special_bits: _Optional[int] = ..., unsteady: _Optional[bool] = ..., hard_link: _Optional[int] = ...) -> None: ...
 
 class RevisionId(_message.Message):
     __slots__ = ("operation_id", "path", "revision")

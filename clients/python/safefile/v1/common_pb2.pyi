@@ -72,6 +72,15 @@ class IncidentKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     INCIDENT_KIND_CAPTURE: _ClassVar[IncidentKind]
     INCIDENT_KIND_MIRROR: _ClassVar[IncidentKind]
     INCIDENT_KIND_ALARM: _ClassVar[IncidentKind]
+
+class AlarmEvidenceKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ALARM_EVIDENCE_KIND_UNSPECIFIED: _ClassVar[AlarmEvidenceKind]
+    ALARM_EVIDENCE_KIND_TYPE_LOST: _ClassVar[AlarmEvidenceKind]
+    ALARM_EVIDENCE_KIND_INCOMPRESSIBLE: _ClassVar[AlarmEvidenceKind]
+    ALARM_EVIDENCE_KIND_NEW_SUFFIX: _ClassVar[AlarmEvidenceKind]
+    ALARM_EVIDENCE_KIND_EMPTIED: _ClassVar[AlarmEvidenceKind]
+    ALARM_EVIDENCE_KIND_DIRECTORY_LOST: _ClassVar[AlarmEvidenceKind]
 OUTCOME_UNSPECIFIED: Outcome
 OUTCOME_COMMITTED: Outcome
 OUTCOME_NOT_COMMITTED: Outcome
@@ -119,9 +128,15 @@ INCIDENT_KIND_ACCESS: IncidentKind
 INCIDENT_KIND_CAPTURE: IncidentKind
 INCIDENT_KIND_MIRROR: IncidentKind
 INCIDENT_KIND_ALARM: IncidentKind
+ALARM_EVIDENCE_KIND_UNSPECIFIED: AlarmEvidenceKind
+ALARM_EVIDENCE_KIND_TYPE_LOST: AlarmEvidenceKind
+ALARM_EVIDENCE_KIND_INCOMPRESSIBLE: AlarmEvidenceKind
+ALARM_EVIDENCE_KIND_NEW_SUFFIX: AlarmEvidenceKind
+ALARM_EVIDENCE_KIND_EMPTIED: AlarmEvidenceKind
+ALARM_EVIDENCE_KIND_DIRECTORY_LOST: AlarmEvidenceKind
 
 class FileInfo(_message.Message):
-    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path")
+    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path", "plain_mode")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -147,6 +162,7 @@ class FileInfo(_message.Message):
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     HARD_LINK_ID_FIELD_NUMBER: _ClassVar[int]
     RELEASE_PATH_FIELD_NUMBER: _ClassVar[int]
+    PLAIN_MODE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     type: FileType
@@ -165,10 +181,11 @@ class FileInfo(_message.Message):
     unsteady: bool
     hard_link_id: str
     release_path: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ...) -> None: ...
+    plain_mode: int
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ..., plain_mode: _Optional[int] = ...) -> None: ...
 
 class Revision(_message.Message):
-    __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode", "link_target", "moved_from", "moved_to", "outside", "captured_by", "unsteady", "minor")
+    __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode", "link_target", "moved_from", "moved_to", "outside", "captured_by", "unsteady", "minor", "plain_mode")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -200,6 +217,7 @@ class Revision(_message.Message):
     CAPTURED_BY_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_FIELD_NUMBER: _ClassVar[int]
     MINOR_FIELD_NUMBER: _ClassVar[int]
+    PLAIN_MODE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     revision: int
@@ -224,7 +242,8 @@ class Revision(_message.Message):
     captured_by: str
     unsteady: bool
     minor: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., kind: _Optional[_Union[RevisionKind, str]] = ..., base_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., pinned: _Optional[bool] = ..., source_revision: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., directory_mode: _Optional[int] = ..., link_target: _Optional[bytes] = ..., moved_from: _Optional[_Union[MoveEnd, _Mapping]] = ..., moved_to: _Optional[_Union[MoveEnd, _Mapping]] = ..., outside: _Optional[bool] = ..., captured_by: _Optional[str] = ..., unsteady: _Optional[bool] = ..., minor: _Optional[bool] = ...) -> None: ...
+    plain_mode: int
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., kind: _Optional[_Union[RevisionKind, str]] = ..., base_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., pinned: _Optional[bool] = ..., source_revision: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., directory_mode: _Optional[int] = ..., link_target: _Optional[bytes] = ..., moved_from: _Optional[_Union[MoveEnd, _Mapping]] = ..., moved_to: _Optional[_Union[MoveEnd, _Mapping]] = ..., outside: _Optional[bool] = ..., captured_by: _Optional[str] = ..., unsteady: _Optional[bool] = ..., minor: _Optional[bool] = ..., plain_mode: _Optional[int] = ...) -> None: ...
 
 class MoveEnd(_message.Message):
     __slots__ = ("path", "revision")
@@ -278,7 +297,7 @@ class StageTiming(_message.Message):
     def __init__(self, stage: _Optional[_Union[Stage, str]] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class MutationResult(_message.Message):
-    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings")
+    __slots__ = ("file", "revision", "backup_revision", "operation_id", "request_id", "trace_id", "stages", "replayed", "validated_only", "owners_not_kept", "warnings", "attributes_not_kept", "modes_widened")
     FILE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     BACKUP_REVISION_FIELD_NUMBER: _ClassVar[int]
@@ -290,6 +309,8 @@ class MutationResult(_message.Message):
     VALIDATED_ONLY_FIELD_NUMBER: _ClassVar[int]
     OWNERS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    ATTRIBUTES_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
+    MODES_WIDENED_FIELD_NUMBER: _ClassVar[int]
     file: FileInfo
     revision: Revision
     backup_revision: int
@@ -301,7 +322,9 @@ class MutationResult(_message.Message):
     validated_only: bool
     owners_not_kept: int
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    attributes_not_kept: int
+    modes_widened: int
+    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ...) -> None: ...
 
 class ContentHeader(_message.Message):
     __slots__ = ("file", "revision", "offset", "size_bytes", "warnings", "point_note", "unsteady_paths", "unsteady_count")
@@ -374,7 +397,7 @@ class Incident(_message.Message):
     def __init__(self, incident_id: _Optional[str] = ..., volume: _Optional[str] = ..., kind: _Optional[_Union[IncidentKind, str]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., resolve_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., subject_incarnation: _Optional[str] = ..., operation_id: _Optional[str] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., message: _Optional[str] = ..., trace_id: _Optional[str] = ..., alarm: _Optional[_Union[Alarm, _Mapping]] = ...) -> None: ...
 
 class Alarm(_message.Message):
-    __slots__ = ("files", "files_deleted", "files_rewritten", "gone", "capture_id", "snapshot", "snapshot_time", "command")
+    __slots__ = ("files", "files_deleted", "files_rewritten", "gone", "capture_id", "snapshot", "snapshot_time", "command", "evidence", "later_snapshot")
     FILES_FIELD_NUMBER: _ClassVar[int]
     FILES_DELETED_FIELD_NUMBER: _ClassVar[int]
     FILES_REWRITTEN_FIELD_NUMBER: _ClassVar[int]
@@ -383,6 +406,8 @@ class Alarm(_message.Message):
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_TIME_FIELD_NUMBER: _ClassVar[int]
     COMMAND_FIELD_NUMBER: _ClassVar[int]
+    EVIDENCE_FIELD_NUMBER: _ClassVar[int]
+    LATER_SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     files: int
     files_deleted: int
     files_rewritten: int
@@ -391,7 +416,25 @@ class Alarm(_message.Message):
     snapshot: str
     snapshot_time: _timestamp_pb2.Timestamp
     command: str
-    def __init__(self, files: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_rewritten: _Optional[int] = ..., gone: _Optional[bool] = ..., capture_id: _Optional[str] = ..., snapshot: _Optional[str] = ..., snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., command: _Optional[str] = ...) -> None: ...
+    evidence: _containers.RepeatedCompositeFieldContainer[AlarmEvidence]
+    later_snapshot: str
+    def __init__(self, files: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_rewritten: _Optional[int] = ..., gone: _Optional[bool] = ..., capture_id: _Optional[str] = ..., snapshot: _Optional[str] = ..., snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., command: _Optional[str] = ..., evidence: _Optional[_Iterable[_Union[AlarmEvidence, _Mapping]]] = ..., later_snapshot: _Optional[str] = ...) -> None: ...
+
+class AlarmEvidence(_message.Message):
+    __slots__ = ("kind", "files", "path", "example", "suffix", "description")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    FILES_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    EXAMPLE_FIELD_NUMBER: _ClassVar[int]
+    SUFFIX_FIELD_NUMBER: _ClassVar[int]
+    DESCRIPTION_FIELD_NUMBER: _ClassVar[int]
+    kind: AlarmEvidenceKind
+    files: int
+    path: str
+    example: str
+    suffix: str
+    description: str
+    def __init__(self, kind: _Optional[_Union[AlarmEvidenceKind, str]] = ..., files: _Optional[int] = ..., path: _Optional[str] = ..., example: _Optional[str] = ..., suffix: _Optional[str] = ..., description: _Optional[str] = ...) -> None: ...
 
 class Point(_message.Message):
     __slots__ = ("time", "operation", "snapshot")

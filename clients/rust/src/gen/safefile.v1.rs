@@ -43,7 +43,7 @@ pub struct FileInfo {
     #[prost(bool, tag="11")]
     pub externally_changed: bool,
     /// Extended attributes of a regular file, by name without the prefix "user.". Only StatFile and changes return them;
-    /// lists do not.
+    /// lists do not. After version 0.4.0, StatFile and StatPast also return those of a directory.
     #[prost(map="string, bytes", tag="12")]
     pub xattrs: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::bytes::Bytes>,
     /// The id of the user that owns it. Only root may give files away, so after a change by a replica that runs as another
@@ -66,6 +66,11 @@ pub struct FileInfo {
     /// so `revision` is zero.
     #[prost(string, tag="50")]
     pub release_path: ::prost::alloc::string::String,
+    /// Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
+    /// permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
+    /// are its mask. Unset in lists, and from a server up to version 0.4.0.
+    #[prost(uint32, optional, tag="70")]
+    pub plain_mode: ::core::option::Option<u32>,
 }
 /// The immutable content and attributes of a path after one operation.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -145,9 +150,13 @@ pub struct Revision {
     /// True when another program kept changing the file while these bytes were read. They may mix several of its states.
     #[prost(bool, tag="40")]
     pub unsteady: bool,
-    /// True when a capture has found only another modification time, or new hard links. All else is as in the revision before.
+    /// True when a capture has found only another modification time, new hard links, or attributes that the revision
+    /// before has not recorded. All else is as in that one.
     #[prost(bool, tag="41")]
     pub minor: bool,
+    /// As in FileInfo. Only ReadRevision is sure to set it.
+    #[prost(uint32, optional, tag="70")]
+    pub plain_mode: ::core::option::Option<u32>,
 }
 /// The other end of a move. Both fields are empty when the caller may not read that path.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -263,6 +272,15 @@ pub struct MutationResult {
     /// new inode. After 100, the last one counts the rest. Empty when `replayed`, and from a server up to version 0.3.0.
     #[prost(string, repeated, tag="11")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// How many entries lack an ACL, an extended attribute, a capability or a special bit of their source. The volume
+    /// cannot hold it, the service may not set it, or it is a privilege that this change does not pass on. Zero when
+    /// `replayed` or `validated_only`, and from a server up to version 0.4.0.
+    #[prost(int64, tag="70")]
+    pub attributes_not_kept: i64,
+    /// How many existing files a write has given a mode with more rights to read or write for the group or for others.
+    /// Zero in the same cases, and for a caller that may not read the files.
+    #[prost(int64, tag="71")]
+    pub modes_widened: i64,
 }
 /// The first message of a download: describes the content that follows.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -316,7 +334,7 @@ pub struct ContentTrailer {
     pub size_bytes: i64,
 }
 /// A record of something that went wrong, and of what became of it.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Incident {
     /// The id of the incident.
     #[prost(string, tag="1")]
@@ -362,12 +380,12 @@ pub struct Incident {
     pub alarm: ::core::option::Option<Alarm>,
 }
 /// What a capture has found, and the way back. Files are files and links, and the counts are those at the alarm.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Alarm {
     /// The files that the good state has.
     #[prost(int64, tag="1")]
     pub files: i64,
-    /// How many of them other programs have deleted or renamed.
+    /// How many of them other programs have deleted, or moved out of the tree.
     #[prost(int64, tag="2")]
     pub files_deleted: i64,
     /// How many of them they have given another content.
@@ -376,7 +394,7 @@ pub struct Alarm {
     /// True when nothing is at the path any more.
     #[prost(bool, tag="4")]
     pub gone: bool,
-    /// The capture that has found it. Empty for the capture of a snapshot.
+    /// The capture that has found it. Empty for the capture of a snapshot, and if the volume was too full for a job.
     #[prost(string, tag="5")]
     pub capture_id: ::prost::alloc::string::String,
     /// The name of the snapshot that has the last good state. It is kept while the incident is open.
@@ -389,6 +407,36 @@ pub struct Alarm {
     /// `keep_times`.
     #[prost(string, tag="8")]
     pub command: ::prost::alloc::string::String,
+    /// What tells the damage from ordinary work. Empty if only the counts do, for an alarm of a version before 0.5, and on
+    /// a rebuilt volume.
+    #[prost(message, repeated, tag="9")]
+    pub evidence: ::prost::alloc::vec::Vec<AlarmEvidence>,
+    /// If the damage took several captures: the snapshot from before the last one. It has later work than `snapshot`, and
+    /// part of the damage. It is kept while the incident is open.
+    #[prost(string, tag="10")]
+    pub later_snapshot: ::prost::alloc::string::String,
+}
+/// One sign of damage, and where it was found.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlarmEvidence {
+    /// What was found.
+    #[prost(enumeration="AlarmEvidenceKind", tag="1")]
+    pub kind: i32,
+    /// How many files show it. Above 512 it may be an estimate from a sample.
+    #[prost(int64, tag="2")]
+    pub files: i64,
+    /// The deepest path at or above all these files.
+    #[prost(string, tag="3")]
+    pub path: ::prost::alloc::string::String,
+    /// One of these files, by its path in the good state. Empty for DIRECTORY_LOST.
+    #[prost(string, tag="4")]
+    pub example: ::prost::alloc::string::String,
+    /// For NEW_SUFFIX: the suffix with its dot, if many of the files share one.
+    #[prost(string, tag="5")]
+    pub suffix: ::prost::alloc::string::String,
+    /// All of this as a sentence for people.
+    #[prost(string, tag="6")]
+    pub description: ::prost::alloc::string::String,
 }
 /// A point in the past.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -714,6 +762,51 @@ impl IncidentKind {
         }
     }
 }
+/// The signs of damage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum AlarmEvidenceKind {
+    /// Never sent.
+    Unspecified = 0,
+    /// Files have lost the magic number of their format, or are no text any more.
+    TypeLost = 1,
+    /// The first bytes of files compressed before, and no longer do.
+    Incompressible = 2,
+    /// Files are gone, and files with their names and a new suffix have unrelated contents.
+    NewSuffix = 3,
+    /// Files have no bytes left.
+    Emptied = 4,
+    /// Nine tenths of the files below a directory are deleted, or have unrelated contents.
+    DirectoryLost = 5,
+}
+impl AlarmEvidenceKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "ALARM_EVIDENCE_KIND_UNSPECIFIED",
+            Self::TypeLost => "ALARM_EVIDENCE_KIND_TYPE_LOST",
+            Self::Incompressible => "ALARM_EVIDENCE_KIND_INCOMPRESSIBLE",
+            Self::NewSuffix => "ALARM_EVIDENCE_KIND_NEW_SUFFIX",
+            Self::Emptied => "ALARM_EVIDENCE_KIND_EMPTIED",
+            Self::DirectoryLost => "ALARM_EVIDENCE_KIND_DIRECTORY_LOST",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "ALARM_EVIDENCE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "ALARM_EVIDENCE_KIND_TYPE_LOST" => Some(Self::TypeLost),
+            "ALARM_EVIDENCE_KIND_INCOMPRESSIBLE" => Some(Self::Incompressible),
+            "ALARM_EVIDENCE_KIND_NEW_SUFFIX" => Some(Self::NewSuffix),
+            "ALARM_EVIDENCE_KIND_EMPTIED" => Some(Self::Emptied),
+            "ALARM_EVIDENCE_KIND_DIRECTORY_LOST" => Some(Self::DirectoryLost),
+            _ => None,
+        }
+    }
+}
 /// Why a call failed. ErrorInfo.reason has the name without the ERROR_REASON_ prefix. Names never change, but new ones
 /// are added: handle a reason that you do not know by its gRPC code.
 ///
@@ -797,9 +890,9 @@ pub enum ErrorReason {
     TreeJob = 65,
     /// A job has ended without doing all that was asked. No RPC fails so: this is the `incomplete_error` in a job's
     /// progress. FAILED_PRECONDITION, without an outcome: what the job has done stays. The metadata has `job_id`, and as
-    /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `paths_failed`,
-    /// `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the release of a deployed path),
-    /// `nothing_selected`. The last four apply only to restores, undos and imports.
+    /// `cause` the first that applies: `cancelled`, `failed` (with the reason in `failure_reason`), `no_room` (a dry
+    /// run that does not fit), `paths_failed`, `paths_left`, `hard_links_not_kept`, `link_only` (the snapshot lacks the
+    /// release of a deployed path), `nothing_selected`. The last four apply only to restores, undos and imports.
     JobIncomplete = 66,
     /// The index in Redis does not answer. Nothing is lost, because it can be rebuilt from the volume. UNAVAILABLE with
     /// RetryInfo. Repeat with the same request_id.
@@ -1215,6 +1308,12 @@ pub struct VolumeReport {
     /// How long the volume last took to replace a small file, for the replica that answers.
     #[prost(message, optional, tag="14")]
     pub latency: ::core::option::Option<::prost_types::Duration>,
+    /// The size of the file system of `historyRoot`, in bytes. Zero without that setting, or when it does not answer.
+    #[prost(int64, tag="15")]
+    pub history_bytes_total: i64,
+    /// The free space there, in bytes.
+    #[prost(int64, tag="16")]
+    pub history_bytes_free: i64,
 }
 /// A replica or Redis server that is missing now. A replica is listed until another one replaces it, or for a week. Each
 /// replica that begins to serve replaces one: that of the same address, or else the last one to leave before its start.
@@ -1358,7 +1457,7 @@ pub struct EventGap {
 pub struct EventHeartbeat {
 }
 /// One event.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WatchEventsResponse {
     /// Give this back as `resume_token` to continue after this event.
     #[prost(string, tag="1")]
@@ -1379,7 +1478,7 @@ pub struct WatchEventsResponse {
 /// Nested message and enum types in `WatchEventsResponse`.
 pub mod watch_events_response {
     /// What happened.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Event {
         /// An incident began or was resolved.
         #[prost(message, tag="5")]
@@ -2028,6 +2127,12 @@ pub struct StatusSummary {
     /// True if `protection` is COMPLETE or FILES, no alarm is open, and no tree of the path's coverage has a problem.
     #[prost(bool, tag="32")]
     pub safe: bool,
+    /// How many directories have files that the service could not restore in place. With any, `safe` is false.
+    #[prost(int64, tag="60")]
+    pub directories_unrestorable: i64,
+    /// For people: the first of those with the cause, and whether a restore of the whole tree would lack space.
+    #[prost(string, repeated, tag="61")]
+    pub restore_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// One event of a comparison.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2109,7 +2214,8 @@ pub struct SetCaptureScheduleRequest {
     /// The tree. Empty means the whole volume.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// As in StartCaptureRequest, and at most 16 KiB in all. Captures, snapshots and GetStatus of the tree use them, too.
+    /// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore counts by its compressed size.
+    /// Captures, snapshots and GetStatus of the tree use them, too.
     #[prost(string, repeated, tag="3")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
@@ -4405,7 +4511,8 @@ pub struct StartRestoreRequest {
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
     /// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-    /// to 16 KiB. Version 0.3.0 refuses it.
+    /// to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
+    /// deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
     #[prost(string, repeated, tag="8")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
@@ -4445,6 +4552,12 @@ pub struct StartRestoreRequest {
     /// not pass them, and may outlast them. A replica before version 0.5 ignores them.
     #[prost(string, repeated, tag="21")]
     pub fencing_lock_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
+    /// the surest damage first. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
+    /// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
+    /// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+    #[prost(bool, tag="60")]
+    pub make_room: bool,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
     #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17, 20")]
     pub point: ::core::option::Option<start_restore_request::Point>,
@@ -4549,6 +4662,9 @@ pub struct RestoreProgress {
     /// not run as root. A dry run counts only unchanged ones.
     #[prost(int64, tag="17")]
     pub owners_not_kept: i64,
+    /// As in MutationResult. An import also counts the entries whose attributes it leaves out.
+    #[prost(int64, tag="70")]
+    pub attributes_not_kept: i64,
     /// How many of the restored files have the time of the restore as their modification time, for lack of `keep_times`.
     #[prost(int64, tag="30")]
     pub times_not_kept: i64,
@@ -4588,6 +4704,51 @@ pub struct RestoreProgress {
     /// The same for `bytes_done`. The staged part is an estimate.
     #[prost(int64, tag="53")]
     pub bytes_processed: i64,
+    /// The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
+    /// format before 3, and from a replica before version 0.5.
+    #[prost(message, optional, tag="60")]
+    pub room: ::core::option::Option<RestoreRoom>,
+    /// How many live files and revisions `make_room` has dropped, or would in a dry run.
+    #[prost(int64, tag="61")]
+    pub contents_dropped: i64,
+    /// Their sizes, added up.
+    #[prost(int64, tag="62")]
+    pub bytes_dropped: i64,
+    /// Only in WatchRestore: those that were dropped since the progress before, at most 500.
+    #[prost(message, repeated, tag="63")]
+    pub dropped: ::prost::alloc::vec::Vec<DroppedContent>,
+}
+/// An estimate of the space for a restore or an undo, made before its first change.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestoreRoom {
+    /// The most free space that it takes at any moment, after what `make_room` drops.
+    #[prost(int64, tag="1")]
+    pub needed_bytes: i64,
+    /// What was free. If tree and history lie on two disks, both figures are of the one with less to spare.
+    #[prost(int64, tag="2")]
+    pub free_bytes: i64,
+    /// What the replaced files take as new revisions.
+    #[prost(int64, tag="3")]
+    pub kept_bytes: i64,
+    /// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`.
+    #[prost(bool, tag="4")]
+    pub fits: bool,
+}
+/// A content of another program that a restore has given up for its space.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DroppedContent {
+    /// The path that had it.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// Its revision. Zero for a live file that was never stored.
+    #[prost(int64, tag="2")]
+    pub revision: i64,
+    /// Its size in bytes.
+    #[prost(int64, tag="3")]
+    pub size_bytes: i64,
+    /// True if it showed evidence of damage. Otherwise it may have been somebody's work.
+    #[prost(bool, tag="4")]
+    pub damaged: bool,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5001,6 +5162,7 @@ pub struct PurgeRevisionsResponse {
     #[prost(message, repeated, tag="6")]
     pub remaining: ::prost::alloc::vec::Vec<RemainingRevision>,
     /// Names below `.safefile/` that may hold the content and that a purge cannot change, such as `found`. At most 100.
+    /// A name in a history root is an absolute path.
     #[prost(string, repeated, tag="7")]
     pub unreached: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// What else the caller should know, for people: for example, that uploads are under way.
@@ -5276,7 +5438,7 @@ pub struct CloseIncidentRequest {
     pub incident_id: ::prost::alloc::string::String,
 }
 /// The alarm that was closed.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CloseIncidentResponse {
     /// The incident, with its `resolve_time`.
     #[prost(message, optional, tag="1")]
@@ -6252,6 +6414,9 @@ pub struct TreeJobProgress {
     /// As in MutationResult, for all batches. It lacks a batch whose replica died right after the commit.
     #[prost(int64, tag="6")]
     pub owners_not_kept: i64,
+    /// As in MutationResult, for all batches. It lacks the same batches.
+    #[prost(int64, tag="70")]
+    pub attributes_not_kept: i64,
     /// As in MutationResult, for all batches. It lacks the same batches.
     #[prost(string, repeated, tag="7")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,

@@ -693,7 +693,9 @@ type DirectoryRights struct {
 	// Whether only its owner may remove an entry (S_ISVTX). Older records do not have this field.
 	Sticky bool `protobuf:"varint,6,opt,name=sticky,proto3" json:"sticky,omitempty"`
 	// Extended attributes, as in Content. Likewise.
-	Xattrs        map[string][]byte `protobuf:"bytes,7,rep,name=xattrs,proto3" json:"xattrs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Xattrs map[string][]byte `protobuf:"bytes,7,rep,name=xattrs,proto3" json:"xattrs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// As in Content.
+	SystemXattrs  *SystemXattrs `protobuf:"bytes,8,opt,name=system_xattrs,json=systemXattrs,proto3" json:"system_xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -777,6 +779,59 @@ func (x *DirectoryRights) GetXattrs() map[string][]byte {
 	return nil
 }
 
+func (x *DirectoryRights) GetSystemXattrs() *SystemXattrs {
+	if x != nil {
+		return x.SystemXattrs
+	}
+	return nil
+}
+
+// Extended attributes outside of the namespace `user`, without POSIX ACLs.
+type SystemXattrs struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By their whole names, such as `security.NTACL`.
+	Values        map[string][]byte `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SystemXattrs) Reset() {
+	*x = SystemXattrs{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SystemXattrs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SystemXattrs) ProtoMessage() {}
+
+func (x *SystemXattrs) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SystemXattrs.ProtoReflect.Descriptor instead.
+func (*SystemXattrs) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SystemXattrs) GetValues() map[string][]byte {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
 // Bytes and attributes of a file, or of a symbolic link.
 type Content struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -806,6 +861,8 @@ type Content struct {
 	// The target of a symbolic link; empty for a file. The bytes of a link are its target again, its mode is 0777, and
 	// it has no extended attributes. Only in format 3.
 	LinkTarget []byte `protobuf:"bytes,10,opt,name=link_target,json=linkTarget,proto3" json:"link_target,omitempty"`
+	// Unset in records that a version up to 0.4.0 has written or packed; then they are not known.
+	SystemXattrs *SystemXattrs `protobuf:"bytes,11,opt,name=system_xattrs,json=systemXattrs,proto3" json:"system_xattrs,omitempty"`
 	// The size of the blocks of `block_crc32c`; 0 when there are none. Only in format 3, and only with `object`.
 	BlockBytes uint32 `protobuf:"varint,14,opt,name=block_bytes,json=blockBytes,proto3" json:"block_bytes,omitempty"`
 	// The CRC-32C of each block of the object, 4 bytes each, little endian.
@@ -826,7 +883,7 @@ type Content struct {
 
 func (x *Content) Reset() {
 	*x = Content{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +895,7 @@ func (x *Content) String() string {
 func (*Content) ProtoMessage() {}
 
 func (x *Content) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +908,7 @@ func (x *Content) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Content.ProtoReflect.Descriptor instead.
 func (*Content) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Content) GetSha256() []byte {
@@ -944,6 +1001,13 @@ func (x *Content) GetLinkTarget() []byte {
 	return nil
 }
 
+func (x *Content) GetSystemXattrs() *SystemXattrs {
+	if x != nil {
+		return x.SystemXattrs
+	}
+	return nil
+}
+
 func (x *Content) GetBlockBytes() uint32 {
 	if x != nil {
 		return x.BlockBytes
@@ -1026,7 +1090,7 @@ type RevisionId struct {
 
 func (x *RevisionId) Reset() {
 	*x = RevisionId{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1102,7 @@ func (x *RevisionId) String() string {
 func (*RevisionId) ProtoMessage() {}
 
 func (x *RevisionId) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1115,7 @@ func (x *RevisionId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionId.ProtoReflect.Descriptor instead.
 func (*RevisionId) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RevisionId) GetOperationId() string {
@@ -1091,7 +1155,7 @@ type Loan struct {
 
 func (x *Loan) Reset() {
 	*x = Loan{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1103,7 +1167,7 @@ func (x *Loan) String() string {
 func (*Loan) ProtoMessage() {}
 
 func (x *Loan) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1116,7 +1180,7 @@ func (x *Loan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loan.ProtoReflect.Descriptor instead.
 func (*Loan) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Loan) GetLender() *RevisionId {
@@ -1160,7 +1224,7 @@ type ExternalChange struct {
 
 func (x *ExternalChange) Reset() {
 	*x = ExternalChange{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1236,7 @@ func (x *ExternalChange) String() string {
 func (*ExternalChange) ProtoMessage() {}
 
 func (x *ExternalChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[9]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1249,7 @@ func (x *ExternalChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalChange.ProtoReflect.Descriptor instead.
 func (*ExternalChange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{9}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ExternalChange) GetDeleted() bool {
@@ -1236,7 +1300,7 @@ type AbortRecord struct {
 
 func (x *AbortRecord) Reset() {
 	*x = AbortRecord{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1312,7 @@ func (x *AbortRecord) String() string {
 func (*AbortRecord) ProtoMessage() {}
 
 func (x *AbortRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[10]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1325,7 @@ func (x *AbortRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRecord.ProtoReflect.Descriptor instead.
 func (*AbortRecord) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{10}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AbortRecord) GetOperationId() string {
@@ -1304,7 +1368,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1316,7 +1380,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[11]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1329,7 +1393,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{11}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Checkpoint) GetSegment() uint32 {
@@ -1440,7 +1504,7 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\aMoveEnd\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x14\n" +
-	"\x05depth\x18\x03 \x01(\rR\x05depth\"\x9d\x02\n" +
+	"\x05depth\x18\x03 \x01(\rR\x05depth\"\xe5\x02\n" +
 	"\x0fDirectoryRights\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x16\n" +
@@ -1449,10 +1513,16 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\vdefault_acl\x18\x05 \x01(\fR\n" +
 	"defaultAcl\x12\x16\n" +
 	"\x06sticky\x18\x06 \x01(\bR\x06sticky\x12H\n" +
-	"\x06xattrs\x18\a \x03(\v20.safefile.storage.v1.DirectoryRights.XattrsEntryR\x06xattrs\x1a9\n" +
+	"\x06xattrs\x18\a \x03(\v20.safefile.storage.v1.DirectoryRights.XattrsEntryR\x06xattrs\x12F\n" +
+	"\rsystem_xattrs\x18\b \x01(\v2!.safefile.storage.v1.SystemXattrsR\fsystemXattrs\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc7\x04\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x90\x01\n" +
+	"\fSystemXattrs\x12E\n" +
+	"\x06values\x18\x01 \x03(\v2-.safefile.storage.v1.SystemXattrs.ValuesEntryR\x06values\x1a9\n" +
+	"\vValuesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x8f\x05\n" +
 	"\aContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
@@ -1467,7 +1537,8 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\x03acl\x18\t \x01(\fR\x03acl\x12\x1f\n" +
 	"\vlink_target\x18\n" +
 	" \x01(\fR\n" +
-	"linkTarget\x12\x1f\n" +
+	"linkTarget\x12F\n" +
+	"\rsystem_xattrs\x18\v \x01(\v2!.safefile.storage.v1.SystemXattrsR\fsystemXattrs\x12\x1f\n" +
 	"\vblock_bytes\x18\x0e \x01(\rR\n" +
 	"blockBytes\x12!\n" +
 	"\fblock_crc32c\x18\x0f \x01(\fR\vblockCrc32c\x12-\n" +
@@ -1537,7 +1608,7 @@ func file_safefile_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_safefile_storage_v1_storage_proto_goTypes = []any{
 	(ChangeKind)(0),         // 0: safefile.storage.v1.ChangeKind
 	(*OperationRecord)(nil), // 1: safefile.storage.v1.OperationRecord
@@ -1546,38 +1617,43 @@ var file_safefile_storage_v1_storage_proto_goTypes = []any{
 	(*Captured)(nil),        // 4: safefile.storage.v1.Captured
 	(*MoveEnd)(nil),         // 5: safefile.storage.v1.MoveEnd
 	(*DirectoryRights)(nil), // 6: safefile.storage.v1.DirectoryRights
-	(*Content)(nil),         // 7: safefile.storage.v1.Content
-	(*RevisionId)(nil),      // 8: safefile.storage.v1.RevisionId
-	(*Loan)(nil),            // 9: safefile.storage.v1.Loan
-	(*ExternalChange)(nil),  // 10: safefile.storage.v1.ExternalChange
-	(*AbortRecord)(nil),     // 11: safefile.storage.v1.AbortRecord
-	(*Checkpoint)(nil),      // 12: safefile.storage.v1.Checkpoint
-	nil,                     // 13: safefile.storage.v1.OperationRecord.LabelsEntry
-	nil,                     // 14: safefile.storage.v1.DirectoryRights.XattrsEntry
-	nil,                     // 15: safefile.storage.v1.Content.XattrsEntry
+	(*SystemXattrs)(nil),    // 7: safefile.storage.v1.SystemXattrs
+	(*Content)(nil),         // 8: safefile.storage.v1.Content
+	(*RevisionId)(nil),      // 9: safefile.storage.v1.RevisionId
+	(*Loan)(nil),            // 10: safefile.storage.v1.Loan
+	(*ExternalChange)(nil),  // 11: safefile.storage.v1.ExternalChange
+	(*AbortRecord)(nil),     // 12: safefile.storage.v1.AbortRecord
+	(*Checkpoint)(nil),      // 13: safefile.storage.v1.Checkpoint
+	nil,                     // 14: safefile.storage.v1.OperationRecord.LabelsEntry
+	nil,                     // 15: safefile.storage.v1.DirectoryRights.XattrsEntry
+	nil,                     // 16: safefile.storage.v1.SystemXattrs.ValuesEntry
+	nil,                     // 17: safefile.storage.v1.Content.XattrsEntry
 }
 var file_safefile_storage_v1_storage_proto_depIdxs = []int32{
 	3,  // 0: safefile.storage.v1.OperationRecord.changes:type_name -> safefile.storage.v1.PathChange
-	13, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
+	14, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
 	2,  // 2: safefile.storage.v1.OperationRecord.large:type_name -> safefile.storage.v1.ReceiptPart
 	0,  // 3: safefile.storage.v1.PathChange.kind:type_name -> safefile.storage.v1.ChangeKind
-	7,  // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
-	10, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
+	8,  // 4: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
+	11, // 5: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
 	6,  // 6: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
 	6,  // 7: safefile.storage.v1.PathChange.directory_rights_before:type_name -> safefile.storage.v1.DirectoryRights
 	5,  // 8: safefile.storage.v1.PathChange.moved_from:type_name -> safefile.storage.v1.MoveEnd
 	5,  // 9: safefile.storage.v1.PathChange.moved_to:type_name -> safefile.storage.v1.MoveEnd
 	4,  // 10: safefile.storage.v1.PathChange.captured:type_name -> safefile.storage.v1.Captured
-	14, // 11: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
-	15, // 12: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
-	9,  // 13: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
-	8,  // 14: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
-	7,  // 15: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 11: safefile.storage.v1.DirectoryRights.xattrs:type_name -> safefile.storage.v1.DirectoryRights.XattrsEntry
+	7,  // 12: safefile.storage.v1.DirectoryRights.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	16, // 13: safefile.storage.v1.SystemXattrs.values:type_name -> safefile.storage.v1.SystemXattrs.ValuesEntry
+	17, // 14: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
+	7,  // 15: safefile.storage.v1.Content.system_xattrs:type_name -> safefile.storage.v1.SystemXattrs
+	10, // 16: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
+	9,  // 17: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
+	8,  // 18: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_storage_proto_init() }
@@ -1585,19 +1661,19 @@ func file_safefile_storage_v1_storage_proto_init() {
 	if File_safefile_storage_v1_storage_proto != nil {
 		return
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[6].OneofWrappers = []any{
+	file_safefile_storage_v1_storage_proto_msgTypes[7].OneofWrappers = []any{
 		(*Content_Inline)(nil),
 		(*Content_Object)(nil),
 		(*Content_Own)(nil),
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[9].OneofWrappers = []any{}
+	file_safefile_storage_v1_storage_proto_msgTypes[10].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_storage_v1_storage_proto_rawDesc), len(file_safefile_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   15,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

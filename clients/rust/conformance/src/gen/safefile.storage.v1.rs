@@ -177,6 +177,16 @@ pub struct DirectoryRights {
     /// Extended attributes, as in Content. Likewise.
     #[prost(map="string, bytes", tag="7")]
     pub xattrs: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::bytes::Bytes>,
+    /// As in Content.
+    #[prost(message, optional, tag="8")]
+    pub system_xattrs: ::core::option::Option<SystemXattrs>,
+}
+/// Extended attributes outside of the namespace `user`, without POSIX ACLs.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SystemXattrs {
+    /// By their whole names, such as `security.NTACL`.
+    #[prost(map="string, bytes", tag="1")]
+    pub values: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::bytes::Bytes>,
 }
 /// Bytes and attributes of a file, or of a symbolic link.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -207,6 +217,9 @@ pub struct Content {
     /// it has no extended attributes. Only in format 3.
     #[prost(bytes="bytes", tag="10")]
     pub link_target: ::prost::bytes::Bytes,
+    /// Unset in records that a version up to 0.4.0 has written or packed; then they are not known.
+    #[prost(message, optional, tag="11")]
+    pub system_xattrs: ::core::option::Option<SystemXattrs>,
     /// The size of the blocks of `block_crc32c`; 0 when there are none. Only in format 3, and only with `object`.
     #[prost(uint32, tag="14")]
     pub block_bytes: u32,
