@@ -101,7 +101,7 @@ export const captures: Chapter = {
     await outside("shelf", damage);
     await run("capture shelf");
     const { operationId, identity } = (await run("log shelf -n 1 --operations --json")).last;
-    assert.equal(identity, "");
+    assert.equal(identity, "token:alice");
     await run(`undo --operation ${operationId}`);
     await shows("shelf", tree);
     await outside("shelf", damage);
