@@ -169,10 +169,10 @@ const NEVER: Record<string, (each: Scene) => Promise<unknown>> = {
 
 for (const [what, make] of Object.entries(NEVER))
   test(`I4: make-room never drops ${what}`, async (t) => {
-    const each = await scene(t, { a: 1 });
+    const each = await scene(t, { a: 1, b: 1 });
     await make(each);
-    fs.rmSync(each.at("a"));
-    const { error } = await each.restore(1);
+    for (const name of "ab") fs.rmSync(each.at(name));
+    const { error } = await each.restore(2);
     assert(await each.isKept("a", 2), `it has dropped ${what}`);
     assert.match(String(error?.message), /even after all that it may drop/);
   });
