@@ -1,4 +1,5 @@
 import { constants } from "node:fs";
+import { hasCapability } from "./capabilities.js";
 import { OPEN_DIRECTORY } from "./live-directories.js";
 import { O_PATH } from "./native.js";
 import { pool, statfs } from "./pool.js";
@@ -50,7 +51,7 @@ async function tryOpen(directory: string): Promise<Root> {
       `${directory} is on a file system that ignores upper and lower case in names; use a case-sensitive one`,
     );
   const synced = await pool.open(`${at}/${CONTROL}`, constants.O_RDONLY | constants.O_DIRECTORY);
-  await learnUser(`${at}/${CONTROL}`);
+  await learnUser(`${at}/${CONTROL}`, hasCapability("DAC_OVERRIDE"));
   const { type } = await statfs(at);
   return { root, control, synced, type };
 }

@@ -15,12 +15,13 @@ export const mappedUser = (): FileOwner | undefined => mapped;
 /** The owner of the files that this process makes. */
 export const volumeUser = (): FileOwner => mapped ?? { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
 
-/** Finds that user. `control` leads to `.safefile`. */
-export async function learnUser(control: string): Promise<void> {
+/** Finds that user. `control` leads to `.safefile`. `isPrivileged`: the process may pass by permission bits. */
+export async function learnUser(control: string, isPrivileged: boolean): Promise<void> {
   const uid = process.geteuid?.() ?? 0;
   const store = await stat(control);
-  // Only its owner and root can use the store, so that owner is the best guess where no file can be made.
-  const guess = uid === 0 ? undefined : store;
+  // For a full volume: who can use a private store without privileges is its owner. Root may only seem to own it
+  // (late-owners.ts).
+  const guess = isPrivileged || store.uid === 0 || store.mode & 0o077 ? undefined : store;
   const seen = store.uid === uid ? store : await ownerOfNewFile(control).catch(() => guess);
   mapped = seen && seen.uid !== uid ? { uid: seen.uid, gid: seen.gid } : undefined;
 }
