@@ -7,6 +7,7 @@ import { fingerprintOf } from "../../model/fingerprints.js";
 import { linkContent } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { OldNames } from "../../volume/scan/old-names.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { type Item, isProven } from "../engine/item.js";
@@ -104,6 +105,9 @@ export class Fates {
       return !walked && stat.sizeBytes === head.sizeBytes;
     };
     const there = new Set(doubtful.filter(isThere));
+    // GlusterFS may still find a file by the name that it had before a rename at another host.
+    const oldNames = new OldNames(this.dependencies.volume);
+    for (const each of there) if (!each.walked && (await oldNames.has(each.path))) there.delete(each);
     return suspects.filter((each) => !there.has(each));
   }
 
