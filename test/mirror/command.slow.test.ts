@@ -39,10 +39,16 @@ test("an operator waits for the mirror, verifies it, and has a purge leave it", 
   assert.equal((await client.getMirror()).url, scene.url);
   assert.match(await run(0, "mirror", "status"), /^lag +\d+ s, of 10 s at most$/m);
 
-  flip(scene.files("packs/*[0-9]")[0]!, 90);
-  assert.match(await run(1, "mirror", "verify", "--dry-run"), /^corrupt {2}packs\/.* is damaged: the block at byte 64/);
-  const events = await listOf(client.verifyMirror());
-  assert(events.some(({ event }) => event.case === "finding" && event.value.repaired));
+  // A round of the shipper may notice the new time of the file, and send it again before the operator looks.
+  await eventually(async () => {
+    flip(scene.files("packs/*[0-9]")[0]!, 90);
+    assert.match(
+      await run(1, "mirror", "verify", "--dry-run"),
+      /^corrupt {2}packs\/.* is damaged: the block at byte 64/,
+    );
+    const events = await listOf(client.verifyMirror());
+    assert(events.some(({ event }) => event.case === "finding" && event.value.repaired));
+  });
 
   const purged = await run(0, "purge", "app.env", "--revision", "1", "--yes");
   const leaveMs = Date.parse(/keep purged revisions until (\S+)\. .*mirror prune/.exec(purged)?.[1] ?? "");
