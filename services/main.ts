@@ -1,4 +1,4 @@
-/** The program of a replica. With the argument `recover`, `repair` or `rebuild` it does that to a volume, and ends. */
+/** The program of a replica. With `recover`, `repair`, `rebuild` or `move-history` it does that, and ends. */
 
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
@@ -6,6 +6,7 @@ import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
+import { runMoveHistory } from "./replica/move-history-command.js";
 import { runRecover } from "./replica/recover-command.js";
 import { failureOf, foreignFileOf, refusalOf } from "./replica/refusals.js";
 import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
@@ -64,11 +65,11 @@ async function serve(config: Config): Promise<void> {
 
   /** Ends the process when the operator has to change something before the replica can start. */
   const refuse = async (error: unknown, started?: Replica): Promise<never> => {
-    const refusal = refusalOf(error, config.volumeRoot);
+    const refusal = refusalOf(error, config.volumeRoot, config.historyRoot);
     if (!refusal && volumeError(error) instanceof VolumeUnavailableError)
       leave(`the volume was lost during the start: ${String(error)}`);
     const { what, code, ...facts } = {
-      ...(refusal ?? failureOf(error, config.volumeRoot)),
+      ...(refusal ?? failureOf(error, config.volumeRoot, config.historyRoot)),
       ...(await foreignFileOf(error, config.volumeRoot)),
     };
     log.debug({ err: error }, "where the start has failed");
@@ -104,8 +105,11 @@ if (command === "rebuild" && others.length === 1) {
   const { runRebuild } = await import("./replica/rebuild-command.js");
   exit(await runRebuild(readConfig(), JSON.parse(others[0]!)));
 }
-const flags = command === "repair" ? REPAIR_FLAGS : [];
-if (![undefined, "recover", "repair"].includes(command) || others.some((each) => !flags.includes(each))) {
+const flags = command === "repair" ? REPAIR_FLAGS : command === "move-history" ? ["--back"] : [];
+if (
+  ![undefined, "recover", "repair", "move-history"].includes(command) ||
+  others.some((each) => !flags.includes(each))
+) {
   process.stderr.write(
     `There is no ${JSON.stringify(process.argv.slice(2).join(" "))}. Without an argument this serves a volume; \`recover\` recovers it after a power cut, and \`repair [${REPAIR_FLAGS.join("] [")}]\` makes again what it has lost.\n`,
   );
@@ -120,4 +124,5 @@ if (asOwner) {
 }
 if (command === "recover") exit(await runRecover(config));
 else if (command === "repair") exit(await runRepair(config, others));
+else if (command === "move-history") exit(await runMoveHistory(config, others.length > 0));
 else await serve(config);

@@ -3,6 +3,7 @@ import { DIRECTORY_MODE } from "../model/operation-request.js";
 import { type FilePath, isBelow, parentOf } from "../model/path.js";
 import { isLabel } from "../model/xattrs.js";
 import type { PastParts } from "../past/dependencies.js";
+import { volumeUser } from "../volume/user.js";
 import type { PathDifference } from "./engine/difference.js";
 
 /**
@@ -21,7 +22,7 @@ export class MadeParents {
 
   /** Takes the new directories of a walk, in its order. False where the index cannot tell. */
   async has({ path, stat }: PathDifference): Promise<boolean> {
-    if (!stat || stat.owner.uid !== process.geteuid?.()) return false;
+    if (!stat || stat.owner.uid !== volumeUser().uid) return false;
     if (this.untouched !== undefined && isBelow(path, this.untouched)) return false;
     try {
       return (await this.hasChangeBelow(path)) && (await this.hasDefaultRights(path, stat.mode));

@@ -4,11 +4,13 @@ import { LimitExceededError, SafeOperationError } from "../errors/index.js";
 import { hasEnded } from "../jobs/job.js";
 import { ignoreDamagedJob, JobDamagedError } from "../jobs/job-files.js";
 import { isJobId, type JobStore } from "../jobs/job-store.js";
+import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import { excludesFor } from "../model/exclude.js";
 import { byBytes, isWithin } from "../model/path.js";
 import { pointsMaxOf } from "../model/restore-points.js";
 import type { Deployment } from "../read/query/link-above.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
+import { shownName } from "../volume/history-root.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
 
 export const SCHEDULES_MAX = 100;
@@ -67,6 +69,11 @@ export class ScheduleStore {
     return found.sort(byPath);
   }
 
+  /** For messages. */
+  fileOf(name: string): string {
+    return shownName(this.jobs.files.volume, `captures/schedules/${name}`);
+  }
+
   /** Sorted by path. Where there is no schedule, this costs one listing. */
   async all(): Promise<StoredSchedule[]> {
     const { files } = this.jobs;
@@ -121,6 +128,7 @@ export class ScheduleStore {
     await files.makeDirectory(DIRECTORY);
     await files.sync(".");
     await files.replace(DIRECTORY, name, schedule);
+    await new ScheduleFiles(files.volume).dropTombstones(`${SCHEDULES}/${name}`);
     for (const each of await files.list(DIRECTORY)) {
       const [kind, id = ""] = each.split(".");
       if (kind === "draft" && isJobId(id) && decodeTime(id) + DRAFT_MS_MAX < Date.now())
@@ -133,8 +141,7 @@ export class ScheduleStore {
     const { files } = this.jobs;
     const file = `${DIRECTORY}/${nameOf(path)}`;
     if (!(await files.has(file))) return false;
-    await files.remove(file);
-    await files.sync(DIRECTORY);
+    await new ScheduleFiles(files.volume).remove(`${SCHEDULES}/${nameOf(path)}`);
     return true;
   }
 

@@ -6,6 +6,7 @@ import { openRedisLogin } from "../access/redis-login.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
 import { meaningOf, redisServer } from "../errors/index.js";
+import { openPaired } from "../history/pairing.js";
 import { Index } from "../index/redis/index.js";
 import { Peers } from "../index/redis/peers.js";
 import { Placement } from "../index/redis/placement.js";
@@ -13,6 +14,7 @@ import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
 import { assertNotLost } from "../mirror/lost-volume.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
+import { within } from "../model/waiting.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
 import { observer, unobserved } from "../monitoring/telemetry/observer.js";
@@ -27,7 +29,7 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { remakeDirectories } from "../storage/recovery/directories.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
-import { PosixVolume } from "../volume/posix.js";
+import type { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
@@ -43,6 +45,7 @@ import { readPackKeys } from "./pack-keys.js";
 import { type Served, serve } from "./serving.js";
 import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
+import { StoreGuard } from "./store-guard.js";
 
 /** How much the times of files lag behind the clock of the same host. */
 const CLOCK_MS = 50;
@@ -55,6 +58,7 @@ export interface Components extends Served, Readonly<ReturnType<typeof serve>> {
   readonly placement: Placement;
   readonly keySpace: KeySpace;
   readonly files: NamedFiles;
+  readonly guard: StoreGuard;
 }
 
 /** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
@@ -67,7 +71,7 @@ async function openVolume(config: Config, log: Logger, onDurabilityError: OnDura
   for (let isFirst = true; ; isFirst = false) {
     try {
       await assertNotLost(config);
-      return await PosixVolume.open(config.volumeRoot, config.volumeKind, onDurabilityError);
+      return await openPaired(config, onDurabilityError);
     } catch (error) {
       if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
       if (isFirst) log.warn({ error: String(error) }, "the file server of the volume does not answer; waiting for it");
@@ -106,11 +110,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     }
     // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
     parts.server.disconnect();
-    setTimeout(() => state.leave(reason), FAIL_STOP_MS);
-    parts.notices
-      .durabilityLost()
-      .then(() => state.leave(reason))
-      .catch(() => state.leave(reason));
+    const recorded = within(FAIL_STOP_MS, parts.notices.durabilityLost()).catch(() => undefined);
+    void Promise.all([parts.guard.explain(reason), recorded]).then(([cause]) => state.leave(cause));
   };
   const onDurabilityError = (error: DurabilityError): void =>
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
@@ -224,6 +225,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const report = failures.reportAs("MIRROR");
   const mirror = store && buildMirror(engine, config, { store, volumeId, report, incidents, log });
   const served = { engine, notices, monitoring, mirror };
-  parts = { ...served, volume, redis, peers, placement, keySpace, files, ...serve(served, config, log, state, access) };
+  const serving = serve(served, config, log, state, access);
+  const ends = { disconnect: () => serving.server.disconnect(), leave: (reason: string) => state.leave(reason) };
+  const guard = new StoreGuard({ ...served, ...ends }, config, log);
+  parts = { ...served, volume, redis, peers, placement, keySpace, files, guard, ...serving };
   return parts;
 }

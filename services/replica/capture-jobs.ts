@@ -6,6 +6,7 @@ import { DueCaptures } from "../capture/due-captures.js";
 import { LossFiles } from "../capture/engine/loss-files.js";
 import { ExcludeCheck } from "../capture/exclude-check.js";
 import { CAPTURES } from "../capture/job.js";
+import { LostSchedules } from "../capture/lost-schedules.js";
 import { RestorePoints } from "../capture/restore-points.js";
 import { ScheduleStore } from "../capture/schedule-store.js";
 import { Status } from "../capture/status.js";
@@ -73,6 +74,7 @@ export function buildCapturing(
     jobs,
     schedules,
     dueCaptures,
+    lostSchedules: new LostSchedules(store, incidents),
     alarms,
     lookout,
     status: new Status(engine),

@@ -5,7 +5,9 @@ import { claimOf } from "../history/manifest/tree-claim.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { memory } from "../memory/budget.js";
 import { governorOf } from "../memory/governor.js";
+import { packUpToNow } from "../mirror/packed-time.js";
 import { isOperationId } from "../model/operation.js";
+import { isOnDuty } from "../scheduler/duty.js";
 import { BEHIND, type Chores } from "../scheduler/timetable.js";
 import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";
@@ -13,6 +15,7 @@ import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { trim } from "../volume/allocator.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
+import { LeftIncidents } from "./left-incidents.js";
 
 /** Stands for the owner of the changes that a replay could not bring back. */
 const REPLAY = "replay";
@@ -31,6 +34,7 @@ export class Upkeep {
     const { engine, restores, capturing, treeJobs, imports, verifier, mirror, audit } = components;
     const { history } = engine;
     const deadlocks = new Deadlocks(engine.leases, this.config);
+    const leftIncidents = new LeftIncidents(components, this.config);
     const governor = governorOf(memory, this.config.memoryBytesMax, trim);
     return {
       ...components.monitoring.chores,
@@ -63,10 +67,19 @@ export class Upkeep {
       "the takeover of tree jobs": () => treeJobs.look(),
       "the schedules of captures": () => capturing.dueCaptures.look(),
       "the incidents of alarms": () => capturing.alarms.look(),
+      "the guard of the store": () => components.guard.check(),
+      "the search for foreign names": (signal) => components.guard.searchForeign(signal),
+      "the search for lost schedules": () => capturing.lostSchedules.check(),
+      "the incidents of ended replicas": () => leftIncidents.check(),
       "cleaning of archives": () => imports.clean(restores),
       "cleaning of uploads": () => this.cleanUploads(),
       "cleaning of locks": () => this.cleanLocks(),
       verification: (signal) => verifier.runIfDue(signal),
+      "packing for the history root":
+        engine.volume.roots &&
+        (async (signal) => {
+          if (await isOnDuty({ ...engine, limits: this.config })) await packUpToNow(engine, signal);
+        }),
       "the check of the mirror": mirror && (() => mirror.look()),
       "the repair of packs from the mirror": mirror && ((signal) => mirror.selfRepair.tend(signal)),
     } satisfies Partial<Chores>;

@@ -15,6 +15,7 @@ import type { FilePath } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { SourceRevision } from "../past/held.js";
 import { digestOf } from "../storage/objects/store.js";
+import { volumeUser } from "../volume/user.js";
 import { checkExpectedLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -173,7 +174,7 @@ export class Comparison {
     const restored = source.path === live.path ? allowedForOwner(then, now.owner) : withoutPrivileges(then);
     const has = (wanted: FileMetadata) => sameMetadata(found, wanted, "owner") && !lacksAttributes(found, wanted);
     if (!has(then) && !has(restored)) return false;
-    return !isUnowned(then.owner, now.owner) || (process.geteuid?.() !== 0 && "unowned");
+    return !isUnowned(then.owner, now.owner) || (volumeUser().uid !== 0 && "unowned");
   }
 
   /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */

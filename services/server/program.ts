@@ -3,16 +3,18 @@ import { existsSync, statSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
+import { treeRebuildCommand } from "../config/rebuild-command.js";
 import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
 import type { DevOptions } from "./dev.js";
 import { StartError } from "./start-error.js";
 
 interface Options {
   readonly config?: string;
+  readonly history?: string;
   readonly listen?: string;
   readonly redis?: string;
 }
@@ -34,6 +36,7 @@ const isGiven = (key: string): boolean =>
 function readSettings(directory: string | undefined, options: Options): Config {
   if (directory) env.SAFEFILE_VOLUME_ROOT = directory;
   if (options.config) env.SAFEFILE_CONFIG = options.config;
+  if (options.history) env.SAFEFILE_HISTORY_ROOT = options.history;
   if (options.listen) env.SAFEFILE_LISTEN = options.listen;
   if (options.redis) env.SAFEFILE_REDIS_URLS = options.redis;
   const config = loadConfig(env);
@@ -44,15 +47,16 @@ function readSettings(directory: string | undefined, options: Options): Config {
 
 function settings(directory: string | undefined, options: Options): Config {
   const config = readSettings(directory, options);
-  assertExists(config.volumeRoot);
+  assertExists(config.volumeRoot, treeRebuildCommand(config));
   return config;
 }
 
 /** The directory is not made here: a mistyped name or a missing mount would become an empty volume. */
-function assertExists(directory: string): void {
+function assertExists(directory: string, rebuild?: string): void {
   if (existsSync(directory)) return;
   throw new StartError(
-    `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
+    `${JSON.stringify(directory)} does not exist, or this user cannot reach it. Create or mount the directory first.` +
+      (rebuild ? ` If the volume is lost, run ${rebuild}.` : ""),
   );
 }
 
@@ -63,6 +67,7 @@ const DIRECTORY = "the volume, which must exist (setting: volumeRoot)";
 export const program: Command = new Command("safefile-server")
   .description("Serves a directory as a Safefile volume. Starts a Redis of its own where none is configured.")
   .argument("[DIR]", DIRECTORY, exact)
+  .option("--history <DIR>", "a directory outside the volume for its history (setting: historyRoot)", exact)
   .option("--listen <ADDRESS>", "host:port or unix:PATH; repeatable (default: 127.0.0.1:7420)", listed)
   .option("--redis <URL>", "a Redis that all replicas of the volume share; give 1, 3 or 5", listed)
   .option("--config <FILE>", "the file of settings (default: ./safefile.yaml, if it exists)", exact)
@@ -75,7 +80,7 @@ export const program: Command = new Command("safefile-server")
 async function serve(directory: string | undefined, options: Options): Promise<void> {
   const config = settings(directory, options);
   Object.assign(env, nodeVariables(config));
-  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+  if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN);
   const { serveEmbedded } = await import("./embedded.js");
   await serveEmbedded(config);
 }
@@ -99,7 +104,10 @@ program
       return await serve("dev", options);
     if (options.redis) throw new StartError("dev starts a Redis of its own. Leave out --redis.");
     if (options.config) throw new StartError("dev reads no file of settings. Use SAFEFILE_* variables, not --config.");
+    if (options.history) env.SAFEFILE_HISTORY_ROOT = options.history;
     if (directory !== undefined) assertExists(directory);
+    else if (env.SAFEFILE_HISTORY_ROOT?.trim())
+      throw new StartError("A temporary volume has no history root. Name a directory, or leave out historyRoot.");
     const { serveDev } = await import("./dev.js");
     await serveDev(directory, { ...own, listen: options.listen });
   });
@@ -147,9 +155,13 @@ program
 
 program
   .command("rebuild")
-  .description("make a volume anew from its mirror; after an interruption, the same command goes on")
-  .argument("<DIR>", "an empty or missing directory", exact)
-  .requiredOption("--from <URL>", "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
+  .description("make a volume anew from its mirror or history root; after an interruption, the same command goes on")
+  .argument("<DIR>", "an empty or missing directory; with --in-place, the volume's own", exact)
+  .option(
+    "--from <URL>",
+    "the mirror: file:///DIRECTORY or s3://BUCKET/PREFIX; without it, --history and --in-place",
+    exact,
+  )
   .addOption(
     new Option(
       "--as-of <TIME>",
@@ -159,11 +171,25 @@ program
   .option("--snapshot <NAME>", "give the files of this snapshot's tree its revisions", exact)
   .option("--path <TREE>", "write only the live files of this tree; the history is whole all the same", exact)
   .option("--key-file <FILE>", "the keys of an encrypted volume (setting: packKeyFile)", exact)
+  .option("--in-place", "bring the lost volume itself back: it keeps its id, its mirror, and files that are there")
   .option("--allow-incomplete", "take a state even if the mirror lacks some of its files")
   .action((directory: string, { keyFile, ...request }: Record<string, string | undefined>) => {
     if (keyFile) env.SAFEFILE_PACK_KEY_FILE = keyFile;
-    readSettings(directory, program.opts());
-    become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
+    const config = readSettings(directory, program.opts());
+    if (request.from === undefined && config.historyRoot === undefined)
+      program.error("error: required option '--from <URL>' not specified");
+    become(...HEAP_ARGUMENTS, ...heapLimitFor(config), REPLICA_MAIN, "rebuild", JSON.stringify(request));
+  });
+
+program
+  .command("move-history")
+  .description("move the history from .safefile to the directory of --history; stop all replicas first")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--back", "move it from there into .safefile")
+  .addHelpText("after", "\nAfter an interruption, the same command goes on, and the opposite one undoes the move.")
+  .action((directory: string | undefined, { back }: { readonly back?: true }) => {
+    settings(directory, program.opts());
+    become(REPLICA_MAIN, "move-history", ...(back ? ["--back"] : []));
   });
 
 /** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */

@@ -13,8 +13,9 @@ import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { NO_XATTRS } from "../model/xattrs.js";
 import { peekAnew } from "../read/query/tree.js";
 import { OldNames } from "../volume/scan/old-names.js";
+import { volumeUser } from "../volume/user.js";
 import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
-import { FilePermissions, isUnowned, own } from "../write/pipeline/rights.js";
+import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
 import type { Intents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
 
@@ -131,7 +132,7 @@ export class Places {
     if (!this.workplace) return { staged, mode, rights };
     const name = volume.control(staged);
     await volume.makeDirectory(name, mode | OWN_BITS);
-    if (parent.rights.setgid || !hasDirectoryRights(PLAIN, rights)) {
+    if (parent.rights.setgid || !hasDirectoryRights(plainRights(), rights)) {
       // The kernel would hand a default ACL on to files that bring their own rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
       const got = await volume.setRights(name, mode | OWN_BITS, first);
@@ -145,13 +146,13 @@ export class Places {
   }
 }
 
-const PLAIN: DirectoryRights = {
-  owner: own(),
+const plainRights = (): DirectoryRights => ({
+  owner: volumeUser(),
   setgid: false,
   acl: NO_ACL,
   defaultAcl: NO_ACL,
   systemXattrs: NO_XATTRS,
-};
+});
 
 /** Most directories have the rights of their parent, and one object then serves them all (I14). */
 const shared = (rights: DirectoryRights, parent: Place): DirectoryRights =>

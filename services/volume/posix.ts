@@ -9,6 +9,7 @@ import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { naming } from "./denied.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun, onceForKindred } from "./dry-run.js";
+import { ownAmong, pastForeign } from "./foreign-names.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
@@ -21,7 +22,7 @@ import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
 import { copyFile, fsync, NOTHING } from "./pool.js";
 import { giveRights, setRights } from "./rights.js";
-import { CONTROL, openRoot } from "./root.js";
+import { CONTROL, openRoot, type Root } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
 import { isStale, staleIfDropped, withoutStaleNames } from "./stale-names.js";
@@ -82,12 +83,15 @@ export class PosixVolume implements Volume {
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
-  static async open(
-    directory: string,
+  static async open(directory: string, setting: "auto" | VolumeKind, onError: OnDurabilityError): Promise<PosixVolume> {
+    return await PosixVolume.on(await openRoot(directory), setting, onError);
+  }
+
+  static async on(
+    { root, control, synced, type }: Root,
     setting: "auto" | VolumeKind,
     onDurabilityError: OnDurabilityError,
-  ): Promise<PosixVolume> {
-    const { root, control, synced, type } = await openRoot(directory);
+  ) {
     const { kind, why } = judge(setting, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -102,7 +106,7 @@ export class PosixVolume implements Volume {
   }
 
   control(name: string): Name {
-    return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
+    return { at: `/proc/self/fd/${this.controlDirectory}/${name}`, place: name };
   }
 
   locate(path: FilePath): Promise<HeldName> {
@@ -285,7 +289,7 @@ export class PosixVolume implements Volume {
   }
 
   removeDirectory(name: Name): Promise<void> {
-    return this.directories.change(() => this.calls.rmdir(name.at), [name]);
+    return pastForeign(this, name, () => this.directories.change(() => this.calls.rmdir(name.at), [name]));
   }
 
   async stat(name: Name, isSibling?: boolean): Promise<Stat | undefined> {
@@ -305,7 +309,7 @@ export class PosixVolume implements Volume {
 
   async list(name: Name): Promise<string[] | undefined> {
     await this.caches?.beforeList(name.at);
-    return await unless(["ENOENT"], this.calls.readdir(name.at));
+    return ownAmong(name, await unless(["ENOENT"], this.calls.readdir(name.at)));
   }
 
   async syncDirectory(name: Name): Promise<void> {
@@ -326,18 +330,18 @@ export class PosixVolume implements Volume {
     }
   }
 
-  async copyDurably(source: Name, target: Name): Promise<void> {
+  async copyDurably(source: Name, target: Name, targetRoot: Volume = this): Promise<void> {
     // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
     // is of a plain file (I12).
     const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
     await copyFile(`/proc/self/fd/${from}`, onDisk(target.at), flags).finally(() => release(this.calls, from));
     // The copy has the mode of its source, by which another user may let all but the owner read.
-    const opened = await unless(["EACCES"], this.openRead(target));
+    const opened = await unless(["EACCES"], targetRoot.openRead(target));
     if (!opened) await this.calls.chmod(target.at, 0o600);
-    await using copy = opened ?? (await this.openRead(target));
+    await using copy = opened ?? (await targetRoot.openRead(target));
     await copy.sync();
-    await this.syncDirectory({ at: nodePath.dirname(target.at) });
+    await targetRoot.syncDirectory({ at: nodePath.dirname(target.at) });
   }
 
   async extended(name: Name): Promise<LiveAttributes> {

@@ -1,8 +1,10 @@
 import { constants } from "node:fs";
+import { hasCapability } from "./capabilities.js";
 import { OPEN_DIRECTORY } from "./live-directories.js";
 import { O_PATH } from "./native.js";
 import { pool, statfs } from "./pool.js";
 import { handNothingOn } from "./rights.js";
+import { learnUser } from "./user.js";
 import { codeOf, succeeded, unless, VolumeRefusedError } from "./volume.js";
 
 export const CONTROL = ".safefile";
@@ -14,7 +16,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 };
 
 /** The descriptors of an open volume. */
-interface Root {
+export interface Root {
   readonly root: number;
   readonly control: number;
   /** `.safefile`, open for reading. */
@@ -49,6 +51,7 @@ async function tryOpen(directory: string): Promise<Root> {
       `${directory} is on a file system that ignores upper and lower case in names; use a case-sensitive one`,
     );
   const synced = await pool.open(`${at}/${CONTROL}`, constants.O_RDONLY | constants.O_DIRECTORY);
+  await learnUser(`${at}/${CONTROL}`, hasCapability("DAC_OVERRIDE"));
   const { type } = await statfs(at);
   return { root, control, synced, type };
 }

@@ -30,7 +30,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     isBare: (name) => use(name, async () => (await real.isBare?.(name)) === true),
     extended: (name) => use(name, () => real.extended(name)),
     readLink: (name) => use(name, () => real.readLink(name)),
-    copyDurably: (source, target) => use(source, () => real.copyDurably(source, target)),
+    copyDurably: (source, ...to) => use(source, () => real.copyDurably(source, ...to)),
     openRead: (name) => open(name, () => real.openRead(name)),
     openFollowed: (name) => open(name, () => real.openFollowed(name)),
     rename: (source, target) =>

@@ -12,6 +12,8 @@ import type { VolumeKind } from "./kind.js";
 /** A name that the calls below take. `at` is opaque outside this folder. */
 export interface Name {
   readonly at: string;
+  /** Of a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
+  readonly place?: string;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
@@ -283,7 +285,7 @@ export interface Volume {
   /** Makes the names in a directory durable. */
   syncDirectory(name: Name): Promise<void>;
   /** Copies a whole file into one that must not exist, sharing blocks where the file system can; durable on return. */
-  copyDurably(source: Name, target: Name): Promise<void>;
+  copyDurably(source: Name, target: Name, targetRoot?: Volume): Promise<void>;
   /** The extended attributes and the ACL of a plain file; none where the file system has none. */
   extended(name: Name): Promise<LiveAttributes>;
   /** True if one call shows that `extended` would find nothing. */
@@ -371,6 +373,9 @@ export class NotPlainError extends Error {
 
 /** The directory cannot be a volume; the sentence says why. */
 export class VolumeRefusedError extends Error {}
+
+/** The history root cannot be used, or does not belong to the tree. The message says what to do. */
+export class HistoryRootError extends VolumeRefusedError {}
 
 export function ignoreNotPlain(error: unknown): undefined {
   if (!(error instanceof NotPlainError)) throw error;

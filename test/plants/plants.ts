@@ -3,6 +3,7 @@ import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
 import { GROUP_PLANTS } from "./groups.js";
+import { HISTORY_ROOT_PLANTS } from "./history-root.js";
 import { MAKE_ROOM_PLANTS } from "./make-room.js";
 import { MIRROR_PLANTS } from "./mirror.js";
 import { SCHEDULER_PLANTS } from "./scheduler.js";
@@ -69,6 +70,7 @@ export const PLANTS: readonly Plant[] = [
   ...MAKE_ROOM_PLANTS,
   ...MIRROR_PLANTS,
   ...STALE_NAME_PLANTS,
+  ...HISTORY_ROOT_PLANTS,
   ...GROUP_PLANTS,
   ...WAITING_PLANTS,
   ...BULK_PLANTS,

@@ -11,8 +11,8 @@ import { buildEngine, type Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
+import type { Volume } from "../../services/volume/volume.js";
 import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
-import type { FakeVolume } from "./fake-volume.js";
 import type { Actor } from "./scheduler.js";
 
 const CHECKPOINT_CHANCE = 0.3;
@@ -22,7 +22,7 @@ const CAPTURE_CHANCE = 0.3;
 /** The surroundings of a simulated replica. */
 export interface Ground {
   readonly actor: Actor;
-  readonly volume: FakeVolume;
+  readonly volume: Volume;
   /** The Redis servers, by their URLs. */
   readonly redis: ReadonlyMap<string, FakeRedis>;
   redisMeddling(url: string): RedisMeddling;
@@ -80,8 +80,9 @@ export class Replica {
   private async serve(): Promise<void> {
     const { volume, redis, redisMeddling, config, identity, isProvenDead, leave, warn } = this.ground;
     if (this.ground.isOld) {
-      const createWith = volume.createWith.bind(volume);
-      volume.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
+      const tree = volume.roots?.tree ?? volume;
+      const createWith = tree.createWith.bind(tree);
+      tree.createWith = (name, content, sync) => createWith(name, content.replace(',"followsIndex":true', ""), sync);
     }
     const { volumeId } = await openFormat(volume);
     const urls = [...redis.keys()];

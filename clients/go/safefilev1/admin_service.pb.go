@@ -1209,9 +1209,13 @@ type VolumeReport struct {
 	// count has ended.
 	CountTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=count_time,json=countTime,proto3" json:"count_time,omitempty"`
 	// How long the volume last took to replace a small file, for the replica that answers.
-	Latency       *durationpb.Duration `protobuf:"bytes,14,opt,name=latency,proto3" json:"latency,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Latency *durationpb.Duration `protobuf:"bytes,14,opt,name=latency,proto3" json:"latency,omitempty"`
+	// The size of the file system of `historyRoot`, in bytes. Zero without that setting, or when it does not answer.
+	HistoryBytesTotal int64 `protobuf:"varint,15,opt,name=history_bytes_total,json=historyBytesTotal,proto3" json:"history_bytes_total,omitempty"`
+	// The free space there, in bytes.
+	HistoryBytesFree int64 `protobuf:"varint,16,opt,name=history_bytes_free,json=historyBytesFree,proto3" json:"history_bytes_free,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
@@ -1340,6 +1344,20 @@ func (x *VolumeReport) GetLatency() *durationpb.Duration {
 		return x.Latency
 	}
 	return nil
+}
+
+func (x *VolumeReport) GetHistoryBytesTotal() int64 {
+	if x != nil {
+		return x.HistoryBytesTotal
+	}
+	return 0
+}
+
+func (x *VolumeReport) GetHistoryBytesFree() int64 {
+	if x != nil {
+		return x.HistoryBytesFree
+	}
+	return 0
 }
 
 // A replica or Redis server that is missing now. A replica is listed until another one replaces it, or for a week. Each
@@ -2989,7 +3007,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
 	"\treachable\x18\x03 \x01(\bR\treachable\x12\x16\n" +
 	"\x06voting\x18\x04 \x01(\bR\x06voting\x123\n" +
-	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xf0\x03\n" +
+	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xce\x04\n" +
 	"\fVolumeReport\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12%\n" +
@@ -3010,7 +3028,9 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\rlogical_bytes\x18\f \x01(\x03R\flogicalBytes\x129\n" +
 	"\n" +
 	"count_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcountTime\x123\n" +
-	"\alatency\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xe9\x01\n" +
+	"\alatency\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\alatency\x12.\n" +
+	"\x13history_bytes_total\x18\x0f \x01(\x03R\x11historyBytesTotal\x12,\n" +
+	"\x12history_bytes_free\x18\x10 \x01(\x03R\x10historyBytesFree\"\xe9\x01\n" +
 	"\x06Outage\x12+\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x17.safefile.v1.OutageKindR\x04kind\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +

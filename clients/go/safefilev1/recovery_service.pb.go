@@ -1526,7 +1526,8 @@ type StartRestoreRequest struct {
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
 	// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-	// to 16 KiB. Version 0.3.0 refuses it.
+	// to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
+	// deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
 	// Their contents stay as revisions. A file that another program created, and changed since the point, may have
@@ -1555,8 +1556,13 @@ type StartRestoreRequest struct {
 	// Locks of the caller that must be held when the job starts, at most 64. LOCK_LOST when one has ended. The job does
 	// not pass them, and may outlast them. A replica before version 0.5 ignores them.
 	FencingLockIds []string `protobuf:"bytes,21,rep,name=fencing_lock_ids,json=fencingLockIds,proto3" json:"fencing_lock_ids,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// If the restore does not fit otherwise, it drops contents that other programs wrote after the point, stored or not,
+	// the surest damage first. They are gone for good. It drops no change made through Safefile, and nothing that a pin,
+	// a caller's snapshot or an alarm keeps. Needs `administer`. Not with target_path or undo. A replica before version
+	// 0.5 ignores it and drops nothing, so files may fail with VOLUME_FULL.
+	MakeRoom      bool `protobuf:"varint,60,opt,name=make_room,json=makeRoom,proto3" json:"make_room,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartRestoreRequest) Reset() {
@@ -1753,6 +1759,13 @@ func (x *StartRestoreRequest) GetFencingLockIds() []string {
 	return nil
 }
 
+func (x *StartRestoreRequest) GetMakeRoom() bool {
+	if x != nil {
+		return x.MakeRoom
+	}
+	return false
+}
+
 type isStartRestoreRequest_Point interface {
 	isStartRestoreRequest_Point()
 }
@@ -1910,6 +1923,8 @@ type RestoreProgress struct {
 	// How many of the restored and unchanged entries lack the owner or the group that they had, because the service does
 	// not run as root. A dry run counts only unchanged ones.
 	OwnersNotKept int64 `protobuf:"varint,17,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
+	// As in MutationResult. An import also counts the entries whose attributes it leaves out.
+	AttributesNotKept int64 `protobuf:"varint,70,opt,name=attributes_not_kept,json=attributesNotKept,proto3" json:"attributes_not_kept,omitempty"`
 	// How many of the restored files have the time of the restore as their modification time, for lack of `keep_times`.
 	TimesNotKept int64 `protobuf:"varint,30,opt,name=times_not_kept,json=timesNotKept,proto3" json:"times_not_kept,omitempty"`
 	// How many files and links did not exist at the point and stay, for lack of `delete_extra`. They are in no other count.
@@ -1937,8 +1952,17 @@ type RestoreProgress struct {
 	FilesProcessed int64 `protobuf:"varint,52,opt,name=files_processed,json=filesProcessed,proto3" json:"files_processed,omitempty"`
 	// The same for `bytes_done`. The staged part is an estimate.
 	BytesProcessed int64 `protobuf:"varint,53,opt,name=bytes_processed,json=bytesProcessed,proto3" json:"bytes_processed,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The space that the plan needs. Unset while `counting`, for an import, on a volume that tells no size or has a
+	// format before 3, and from a replica before version 0.5.
+	Room *RestoreRoom `protobuf:"bytes,60,opt,name=room,proto3" json:"room,omitempty"`
+	// How many live files and revisions `make_room` has dropped, or would in a dry run.
+	ContentsDropped int64 `protobuf:"varint,61,opt,name=contents_dropped,json=contentsDropped,proto3" json:"contents_dropped,omitempty"`
+	// Their sizes, added up.
+	BytesDropped int64 `protobuf:"varint,62,opt,name=bytes_dropped,json=bytesDropped,proto3" json:"bytes_dropped,omitempty"`
+	// Only in WatchRestore: those that were dropped since the progress before, at most 500.
+	Dropped       []*DroppedContent `protobuf:"bytes,63,rep,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
@@ -2090,6 +2114,13 @@ func (x *RestoreProgress) GetOwnersNotKept() int64 {
 	return 0
 }
 
+func (x *RestoreProgress) GetAttributesNotKept() int64 {
+	if x != nil {
+		return x.AttributesNotKept
+	}
+	return 0
+}
+
 func (x *RestoreProgress) GetTimesNotKept() int64 {
 	if x != nil {
 		return x.TimesNotKept
@@ -2174,6 +2205,180 @@ func (x *RestoreProgress) GetBytesProcessed() int64 {
 	return 0
 }
 
+func (x *RestoreProgress) GetRoom() *RestoreRoom {
+	if x != nil {
+		return x.Room
+	}
+	return nil
+}
+
+func (x *RestoreProgress) GetContentsDropped() int64 {
+	if x != nil {
+		return x.ContentsDropped
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetBytesDropped() int64 {
+	if x != nil {
+		return x.BytesDropped
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetDropped() []*DroppedContent {
+	if x != nil {
+		return x.Dropped
+	}
+	return nil
+}
+
+// An estimate of the space for a restore or an undo, made before its first change.
+type RestoreRoom struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The most free space that it takes at any moment, after what `make_room` drops.
+	NeededBytes int64 `protobuf:"varint,1,opt,name=needed_bytes,json=neededBytes,proto3" json:"needed_bytes,omitempty"`
+	// What was free. If tree and history lie on two disks, both figures are of the one with less to spare.
+	FreeBytes int64 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
+	// What the replaced files take as new revisions.
+	KeptBytes int64 `protobuf:"varint,3,opt,name=kept_bytes,json=keptBytes,proto3" json:"kept_bytes,omitempty"`
+	// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`.
+	Fits          bool `protobuf:"varint,4,opt,name=fits,proto3" json:"fits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RestoreRoom) Reset() {
+	*x = RestoreRoom{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RestoreRoom) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RestoreRoom) ProtoMessage() {}
+
+func (x *RestoreRoom) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RestoreRoom.ProtoReflect.Descriptor instead.
+func (*RestoreRoom) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *RestoreRoom) GetNeededBytes() int64 {
+	if x != nil {
+		return x.NeededBytes
+	}
+	return 0
+}
+
+func (x *RestoreRoom) GetFreeBytes() int64 {
+	if x != nil {
+		return x.FreeBytes
+	}
+	return 0
+}
+
+func (x *RestoreRoom) GetKeptBytes() int64 {
+	if x != nil {
+		return x.KeptBytes
+	}
+	return 0
+}
+
+func (x *RestoreRoom) GetFits() bool {
+	if x != nil {
+		return x.Fits
+	}
+	return false
+}
+
+// A content of another program that a restore has given up for its space.
+type DroppedContent struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path that had it.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Its revision. Zero for a live file that was never stored.
+	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Its size in bytes.
+	SizeBytes int64 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// True if it showed evidence of damage. Otherwise it may have been somebody's work.
+	Damaged       bool `protobuf:"varint,4,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DroppedContent) Reset() {
+	*x = DroppedContent{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DroppedContent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DroppedContent) ProtoMessage() {}
+
+func (x *DroppedContent) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DroppedContent.ProtoReflect.Descriptor instead.
+func (*DroppedContent) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *DroppedContent) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *DroppedContent) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DroppedContent) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
+func (x *DroppedContent) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 type RestoreItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2201,7 +2406,7 @@ type RestoreItem struct {
 
 func (x *RestoreItem) Reset() {
 	*x = RestoreItem{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2213,7 +2418,7 @@ func (x *RestoreItem) String() string {
 func (*RestoreItem) ProtoMessage() {}
 
 func (x *RestoreItem) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2226,7 +2431,7 @@ func (x *RestoreItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreItem.ProtoReflect.Descriptor instead.
 func (*RestoreItem) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RestoreItem) GetPath() string {
@@ -2325,7 +2530,7 @@ type Restore struct {
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2337,7 +2542,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2350,7 +2555,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Restore) GetRestoreId() string {
@@ -2448,7 +2653,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2460,7 +2665,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2473,7 +2678,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetRestoreRequest) GetRestoreId() string {
@@ -2494,7 +2699,7 @@ type GetRestoreResponse struct {
 
 func (x *GetRestoreResponse) Reset() {
 	*x = GetRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2506,7 +2711,7 @@ func (x *GetRestoreResponse) String() string {
 func (*GetRestoreResponse) ProtoMessage() {}
 
 func (x *GetRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2519,7 +2724,7 @@ func (x *GetRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreResponse.ProtoReflect.Descriptor instead.
 func (*GetRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetRestoreResponse) GetRestore() *Restore {
@@ -2547,7 +2752,7 @@ type ListRestoresRequest struct {
 
 func (x *ListRestoresRequest) Reset() {
 	*x = ListRestoresRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2559,7 +2764,7 @@ func (x *ListRestoresRequest) String() string {
 func (*ListRestoresRequest) ProtoMessage() {}
 
 func (x *ListRestoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2572,7 +2777,7 @@ func (x *ListRestoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRestoresRequest.ProtoReflect.Descriptor instead.
 func (*ListRestoresRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRestoresRequest) GetVolume() string {
@@ -2616,7 +2821,7 @@ type ListRestoresResponse struct {
 
 func (x *ListRestoresResponse) Reset() {
 	*x = ListRestoresResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2833,7 @@ func (x *ListRestoresResponse) String() string {
 func (*ListRestoresResponse) ProtoMessage() {}
 
 func (x *ListRestoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2846,7 @@ func (x *ListRestoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRestoresResponse.ProtoReflect.Descriptor instead.
 func (*ListRestoresResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRestoresResponse) GetRestores() []*Restore {
@@ -2674,7 +2879,7 @@ type WatchRestoreRequest struct {
 
 func (x *WatchRestoreRequest) Reset() {
 	*x = WatchRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2686,7 +2891,7 @@ func (x *WatchRestoreRequest) String() string {
 func (*WatchRestoreRequest) ProtoMessage() {}
 
 func (x *WatchRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2699,7 +2904,7 @@ func (x *WatchRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRestoreRequest.ProtoReflect.Descriptor instead.
 func (*WatchRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchRestoreRequest) GetRestoreId() string {
@@ -2741,7 +2946,7 @@ type WatchRestoreResponse struct {
 
 func (x *WatchRestoreResponse) Reset() {
 	*x = WatchRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2958,7 @@ func (x *WatchRestoreResponse) String() string {
 func (*WatchRestoreResponse) ProtoMessage() {}
 
 func (x *WatchRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2971,7 @@ func (x *WatchRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRestoreResponse.ProtoReflect.Descriptor instead.
 func (*WatchRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{25}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WatchRestoreResponse) GetCursor() string {
@@ -2830,7 +3035,7 @@ type CancelRestoreRequest struct {
 
 func (x *CancelRestoreRequest) Reset() {
 	*x = CancelRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2842,7 +3047,7 @@ func (x *CancelRestoreRequest) String() string {
 func (*CancelRestoreRequest) ProtoMessage() {}
 
 func (x *CancelRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2855,7 +3060,7 @@ func (x *CancelRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestoreRequest.ProtoReflect.Descriptor instead.
 func (*CancelRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{26}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CancelRestoreRequest) GetRestoreId() string {
@@ -2876,7 +3081,7 @@ type CancelRestoreResponse struct {
 
 func (x *CancelRestoreResponse) Reset() {
 	*x = CancelRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2888,7 +3093,7 @@ func (x *CancelRestoreResponse) String() string {
 func (*CancelRestoreResponse) ProtoMessage() {}
 
 func (x *CancelRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2901,7 +3106,7 @@ func (x *CancelRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestoreResponse.ProtoReflect.Descriptor instead.
 func (*CancelRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{27}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CancelRestoreResponse) GetRestore() *Restore {
@@ -2931,7 +3136,7 @@ type VerifyStoreRequest struct {
 
 func (x *VerifyStoreRequest) Reset() {
 	*x = VerifyStoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3148,7 @@ func (x *VerifyStoreRequest) String() string {
 func (*VerifyStoreRequest) ProtoMessage() {}
 
 func (x *VerifyStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3161,7 @@ func (x *VerifyStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyStoreRequest.ProtoReflect.Descriptor instead.
 func (*VerifyStoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{28}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VerifyStoreRequest) GetVolume() string {
@@ -3009,7 +3214,7 @@ type VerifyProgress struct {
 
 func (x *VerifyProgress) Reset() {
 	*x = VerifyProgress{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3226,7 @@ func (x *VerifyProgress) String() string {
 func (*VerifyProgress) ProtoMessage() {}
 
 func (x *VerifyProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3239,7 @@ func (x *VerifyProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyProgress.ProtoReflect.Descriptor instead.
 func (*VerifyProgress) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{29}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VerifyProgress) GetBytesDone() int64 {
@@ -3081,7 +3286,7 @@ type VerifyFinding struct {
 
 func (x *VerifyFinding) Reset() {
 	*x = VerifyFinding{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3298,7 @@ func (x *VerifyFinding) String() string {
 func (*VerifyFinding) ProtoMessage() {}
 
 func (x *VerifyFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3311,7 @@ func (x *VerifyFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyFinding.ProtoReflect.Descriptor instead.
 func (*VerifyFinding) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{30}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VerifyFinding) GetProblem() VerifyProblem {
@@ -3181,7 +3386,7 @@ type VerifySummary struct {
 
 func (x *VerifySummary) Reset() {
 	*x = VerifySummary{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3398,7 @@ func (x *VerifySummary) String() string {
 func (*VerifySummary) ProtoMessage() {}
 
 func (x *VerifySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3411,7 @@ func (x *VerifySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifySummary.ProtoReflect.Descriptor instead.
 func (*VerifySummary) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{31}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VerifySummary) GetBytes() int64 {
@@ -3275,7 +3480,7 @@ type VerifyStoreResponse struct {
 
 func (x *VerifyStoreResponse) Reset() {
 	*x = VerifyStoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3287,7 +3492,7 @@ func (x *VerifyStoreResponse) String() string {
 func (*VerifyStoreResponse) ProtoMessage() {}
 
 func (x *VerifyStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3300,7 +3505,7 @@ func (x *VerifyStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyStoreResponse.ProtoReflect.Descriptor instead.
 func (*VerifyStoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{32}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *VerifyStoreResponse) GetEvent() isVerifyStoreResponse_Event {
@@ -3384,7 +3589,7 @@ type ApplyRetentionRequest struct {
 
 func (x *ApplyRetentionRequest) Reset() {
 	*x = ApplyRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3601,7 @@ func (x *ApplyRetentionRequest) String() string {
 func (*ApplyRetentionRequest) ProtoMessage() {}
 
 func (x *ApplyRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3614,7 @@ func (x *ApplyRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ApplyRetentionRequest) GetVolume() string {
@@ -3473,7 +3678,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3485,7 +3690,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3498,7 +3703,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RevisionRange) GetPath() string {
@@ -3569,7 +3774,7 @@ type ApplyRetentionResponse struct {
 
 func (x *ApplyRetentionResponse) Reset() {
 	*x = ApplyRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3581,7 +3786,7 @@ func (x *ApplyRetentionResponse) String() string {
 func (*ApplyRetentionResponse) ProtoMessage() {}
 
 func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3594,7 +3799,7 @@ func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ApplyRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ApplyRetentionResponse) GetRevisionsSeen() int64 {
@@ -3703,7 +3908,7 @@ type PurgeRevisionsRequest struct {
 
 func (x *PurgeRevisionsRequest) Reset() {
 	*x = PurgeRevisionsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3715,7 +3920,7 @@ func (x *PurgeRevisionsRequest) String() string {
 func (*PurgeRevisionsRequest) ProtoMessage() {}
 
 func (x *PurgeRevisionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3728,7 +3933,7 @@ func (x *PurgeRevisionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRevisionsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeRevisionsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PurgeRevisionsRequest) GetVolume() string {
@@ -3790,7 +3995,7 @@ type RemainingRevision struct {
 
 func (x *RemainingRevision) Reset() {
 	*x = RemainingRevision{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3802,7 +4007,7 @@ func (x *RemainingRevision) String() string {
 func (*RemainingRevision) ProtoMessage() {}
 
 func (x *RemainingRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3815,7 +4020,7 @@ func (x *RemainingRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemainingRevision.ProtoReflect.Descriptor instead.
 func (*RemainingRevision) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemainingRevision) GetPath() string {
@@ -3862,6 +4067,7 @@ type PurgeRevisionsResponse struct {
 	// The revisions that remain, sorted by path.
 	Remaining []*RemainingRevision `protobuf:"bytes,6,rep,name=remaining,proto3" json:"remaining,omitempty"`
 	// Names below `.safefile/` that may hold the content and that a purge cannot change, such as `found`. At most 100.
+	// A name in a history root is an absolute path.
 	Unreached []string `protobuf:"bytes,7,rep,name=unreached,proto3" json:"unreached,omitempty"`
 	// What else the caller should know, for people: for example, that uploads are under way.
 	Warnings []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -3876,7 +4082,7 @@ type PurgeRevisionsResponse struct {
 
 func (x *PurgeRevisionsResponse) Reset() {
 	*x = PurgeRevisionsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3888,7 +4094,7 @@ func (x *PurgeRevisionsResponse) String() string {
 func (*PurgeRevisionsResponse) ProtoMessage() {}
 
 func (x *PurgeRevisionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3901,7 +4107,7 @@ func (x *PurgeRevisionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeRevisionsResponse.ProtoReflect.Descriptor instead.
 func (*PurgeRevisionsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PurgeRevisionsResponse) GetComplete() bool {
@@ -4012,7 +4218,7 @@ type RetentionPolicy struct {
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4230,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4243,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RetentionPolicy) GetPath() string {
@@ -4142,7 +4348,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4154,7 +4360,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4167,7 +4373,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetRetentionRequest) GetVolume() string {
@@ -4188,7 +4394,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4200,7 +4406,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4213,7 +4419,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -4238,7 +4444,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4250,7 +4456,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4263,7 +4469,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetRetentionRequest) GetVolume() string {
@@ -4298,7 +4504,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4516,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4529,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -4361,7 +4567,7 @@ type ExportTreeRequest struct {
 
 func (x *ExportTreeRequest) Reset() {
 	*x = ExportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4579,7 @@ func (x *ExportTreeRequest) String() string {
 func (*ExportTreeRequest) ProtoMessage() {}
 
 func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4592,7 @@ func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ExportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExportTreeRequest) GetVolume() string {
@@ -4501,7 +4707,7 @@ type ExportTreeResponse struct {
 
 func (x *ExportTreeResponse) Reset() {
 	*x = ExportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4719,7 @@ func (x *ExportTreeResponse) String() string {
 func (*ExportTreeResponse) ProtoMessage() {}
 
 func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4732,7 @@ func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ExportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ExportTreeResponse) GetPart() isExportTreeResponse_Part {
@@ -4624,7 +4830,7 @@ type ImportHeader struct {
 
 func (x *ImportHeader) Reset() {
 	*x = ImportHeader{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4636,7 +4842,7 @@ func (x *ImportHeader) String() string {
 func (*ImportHeader) ProtoMessage() {}
 
 func (x *ImportHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4649,7 +4855,7 @@ func (x *ImportHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportHeader.ProtoReflect.Descriptor instead.
 func (*ImportHeader) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ImportHeader) GetVolume() string {
@@ -4753,7 +4959,7 @@ type ImportTreeRequest struct {
 
 func (x *ImportTreeRequest) Reset() {
 	*x = ImportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4765,7 +4971,7 @@ func (x *ImportTreeRequest) String() string {
 func (*ImportTreeRequest) ProtoMessage() {}
 
 func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4778,7 +4984,7 @@ func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ImportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ImportTreeRequest) GetPart() isImportTreeRequest_Part {
@@ -4857,7 +5063,7 @@ type ImportTreeResponse struct {
 
 func (x *ImportTreeResponse) Reset() {
 	*x = ImportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +5075,7 @@ func (x *ImportTreeResponse) String() string {
 func (*ImportTreeResponse) ProtoMessage() {}
 
 func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +5088,7 @@ func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ImportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ImportTreeResponse) GetRestoreId() string {
@@ -4924,7 +5130,7 @@ type RebuildIndexRequest struct {
 
 func (x *RebuildIndexRequest) Reset() {
 	*x = RebuildIndexRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4936,7 +5142,7 @@ func (x *RebuildIndexRequest) String() string {
 func (*RebuildIndexRequest) ProtoMessage() {}
 
 func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4949,7 +5155,7 @@ func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexRequest.ProtoReflect.Descriptor instead.
 func (*RebuildIndexRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{49}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *RebuildIndexRequest) GetVolume() string {
@@ -4978,7 +5184,7 @@ type RebuildIndexResponse struct {
 
 func (x *RebuildIndexResponse) Reset() {
 	*x = RebuildIndexResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5196,7 @@ func (x *RebuildIndexResponse) String() string {
 func (*RebuildIndexResponse) ProtoMessage() {}
 
 func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5209,7 @@ func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexResponse.ProtoReflect.Descriptor instead.
 func (*RebuildIndexResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{50}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RebuildIndexResponse) GetPaths() int64 {
@@ -5054,7 +5260,7 @@ type CloseIncidentRequest struct {
 
 func (x *CloseIncidentRequest) Reset() {
 	*x = CloseIncidentRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5066,7 +5272,7 @@ func (x *CloseIncidentRequest) String() string {
 func (*CloseIncidentRequest) ProtoMessage() {}
 
 func (x *CloseIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5079,7 +5285,7 @@ func (x *CloseIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseIncidentRequest.ProtoReflect.Descriptor instead.
 func (*CloseIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{51}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CloseIncidentRequest) GetVolume() string {
@@ -5110,7 +5316,7 @@ type CloseIncidentResponse struct {
 
 func (x *CloseIncidentResponse) Reset() {
 	*x = CloseIncidentResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5328,7 @@ func (x *CloseIncidentResponse) String() string {
 func (*CloseIncidentResponse) ProtoMessage() {}
 
 func (x *CloseIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5341,7 @@ func (x *CloseIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseIncidentResponse.ProtoReflect.Descriptor instead.
 func (*CloseIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{52}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CloseIncidentResponse) GetIncident() *Incident {
@@ -5170,7 +5376,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[53]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5182,7 +5388,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[53]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5195,7 +5401,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{53}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -5239,7 +5445,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[54]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5251,7 +5457,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[54]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5264,7 +5470,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{54}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -5312,7 +5518,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5324,7 +5530,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[55]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5337,7 +5543,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{55}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Mirror) GetUrl() string {
@@ -5428,7 +5634,7 @@ type GetMirrorRequest struct {
 
 func (x *GetMirrorRequest) Reset() {
 	*x = GetMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5440,7 +5646,7 @@ func (x *GetMirrorRequest) String() string {
 func (*GetMirrorRequest) ProtoMessage() {}
 
 func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[56]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5453,7 +5659,7 @@ func (x *GetMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorRequest.ProtoReflect.Descriptor instead.
 func (*GetMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{56}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GetMirrorRequest) GetVolume() string {
@@ -5474,7 +5680,7 @@ type GetMirrorResponse struct {
 
 func (x *GetMirrorResponse) Reset() {
 	*x = GetMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5486,7 +5692,7 @@ func (x *GetMirrorResponse) String() string {
 func (*GetMirrorResponse) ProtoMessage() {}
 
 func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[57]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5499,7 +5705,7 @@ func (x *GetMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMirrorResponse.ProtoReflect.Descriptor instead.
 func (*GetMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{57}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GetMirrorResponse) GetMirror() *Mirror {
@@ -5520,7 +5726,7 @@ type WaitForMirrorRequest struct {
 
 func (x *WaitForMirrorRequest) Reset() {
 	*x = WaitForMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5738,7 @@ func (x *WaitForMirrorRequest) String() string {
 func (*WaitForMirrorRequest) ProtoMessage() {}
 
 func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[58]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5751,7 @@ func (x *WaitForMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorRequest.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{58}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WaitForMirrorRequest) GetVolume() string {
@@ -5566,7 +5772,7 @@ type WaitForMirrorResponse struct {
 
 func (x *WaitForMirrorResponse) Reset() {
 	*x = WaitForMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5578,7 +5784,7 @@ func (x *WaitForMirrorResponse) String() string {
 func (*WaitForMirrorResponse) ProtoMessage() {}
 
 func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[59]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5591,7 +5797,7 @@ func (x *WaitForMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForMirrorResponse.ProtoReflect.Descriptor instead.
 func (*WaitForMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{59}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *WaitForMirrorResponse) GetMirror() *Mirror {
@@ -5616,7 +5822,7 @@ type VerifyMirrorRequest struct {
 
 func (x *VerifyMirrorRequest) Reset() {
 	*x = VerifyMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5628,7 +5834,7 @@ func (x *VerifyMirrorRequest) String() string {
 func (*VerifyMirrorRequest) ProtoMessage() {}
 
 func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[60]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5641,7 +5847,7 @@ func (x *VerifyMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorRequest.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{60}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *VerifyMirrorRequest) GetVolume() string {
@@ -5682,7 +5888,7 @@ type VerifyMirrorResponse struct {
 
 func (x *VerifyMirrorResponse) Reset() {
 	*x = VerifyMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5694,7 +5900,7 @@ func (x *VerifyMirrorResponse) String() string {
 func (*VerifyMirrorResponse) ProtoMessage() {}
 
 func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[61]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5707,7 +5913,7 @@ func (x *VerifyMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyMirrorResponse.ProtoReflect.Descriptor instead.
 func (*VerifyMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{61}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VerifyMirrorResponse) GetEvent() isVerifyMirrorResponse_Event {
@@ -5790,7 +5996,7 @@ type MirrorCounts struct {
 
 func (x *MirrorCounts) Reset() {
 	*x = MirrorCounts{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5802,7 +6008,7 @@ func (x *MirrorCounts) String() string {
 func (*MirrorCounts) ProtoMessage() {}
 
 func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[62]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +6021,7 @@ func (x *MirrorCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorCounts.ProtoReflect.Descriptor instead.
 func (*MirrorCounts) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{62}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MirrorCounts) GetStates() int64 {
@@ -5877,7 +6083,7 @@ type MirrorFinding struct {
 
 func (x *MirrorFinding) Reset() {
 	*x = MirrorFinding{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5889,7 +6095,7 @@ func (x *MirrorFinding) String() string {
 func (*MirrorFinding) ProtoMessage() {}
 
 func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[63]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5902,7 +6108,7 @@ func (x *MirrorFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorFinding.ProtoReflect.Descriptor instead.
 func (*MirrorFinding) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{63}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *MirrorFinding) GetKey() string {
@@ -5944,7 +6150,7 @@ type PruneMirrorRequest struct {
 
 func (x *PruneMirrorRequest) Reset() {
 	*x = PruneMirrorRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5956,7 +6162,7 @@ func (x *PruneMirrorRequest) String() string {
 func (*PruneMirrorRequest) ProtoMessage() {}
 
 func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[64]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5969,7 +6175,7 @@ func (x *PruneMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorRequest.ProtoReflect.Descriptor instead.
 func (*PruneMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{64}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *PruneMirrorRequest) GetVolume() string {
@@ -5994,7 +6200,7 @@ type PruneMirrorResponse struct {
 
 func (x *PruneMirrorResponse) Reset() {
 	*x = PruneMirrorResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6006,7 +6212,7 @@ func (x *PruneMirrorResponse) String() string {
 func (*PruneMirrorResponse) ProtoMessage() {}
 
 func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[65]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6019,7 +6225,7 @@ func (x *PruneMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PruneMirrorResponse.ProtoReflect.Descriptor instead.
 func (*PruneMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{65}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *PruneMirrorResponse) GetStatesRemoved() int64 {
@@ -6054,7 +6260,7 @@ type SuspectSnapshots struct {
 
 func (x *SuspectSnapshots) Reset() {
 	*x = SuspectSnapshots{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6272,7 @@ func (x *SuspectSnapshots) String() string {
 func (*SuspectSnapshots) ProtoMessage() {}
 
 func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[66]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6285,7 @@ func (x *SuspectSnapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspectSnapshots.ProtoReflect.Descriptor instead.
 func (*SuspectSnapshots) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{66}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SuspectSnapshots) GetNames() []string {
@@ -6177,7 +6383,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd5\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x06\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -6204,7 +6410,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
 	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
 	"\alock_id\x18\x13 \x01(\tR\x06lockId\x12(\n" +
-	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x1a9\n" +
+	"\x10fencing_lock_ids\x18\x15 \x03(\tR\x0efencingLockIds\x12\x1b\n" +
+	"\tmake_room\x18< \x01(\bR\bmakeRoom\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -6215,7 +6422,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\x89\t\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xee\n" +
+	"\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -6239,7 +6447,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x10files_per_second\x18\x0e \x01(\x01R\x0efilesPerSecond\x12(\n" +
 	"\x10bytes_per_second\x18\x0f \x01(\x01R\x0ebytesPerSecond\x12H\n" +
 	"\x12remaining_duration\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11remainingDuration\x12&\n" +
-	"\x0fowners_not_kept\x18\x11 \x01(\x03R\rownersNotKept\x12$\n" +
+	"\x0fowners_not_kept\x18\x11 \x01(\x03R\rownersNotKept\x12.\n" +
+	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12$\n" +
 	"\x0etimes_not_kept\x18\x1e \x01(\x03R\ftimesNotKept\x12\x1f\n" +
 	"\vfiles_extra\x18\x1f \x01(\x03R\n" +
 	"filesExtra\x12\x1f\n" +
@@ -6254,7 +6463,24 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bcomplete\x182 \x01(\bR\bcomplete\x12=\n" +
 	"\x10incomplete_error\x183 \x01(\v2\x12.google.rpc.StatusR\x0fincompleteError\x12'\n" +
 	"\x0ffiles_processed\x184 \x01(\x03R\x0efilesProcessed\x12'\n" +
-	"\x0fbytes_processed\x185 \x01(\x03R\x0ebytesProcessed\"\xbe\x02\n" +
+	"\x0fbytes_processed\x185 \x01(\x03R\x0ebytesProcessed\x12,\n" +
+	"\x04room\x18< \x01(\v2\x18.safefile.v1.RestoreRoomR\x04room\x12)\n" +
+	"\x10contents_dropped\x18= \x01(\x03R\x0fcontentsDropped\x12#\n" +
+	"\rbytes_dropped\x18> \x01(\x03R\fbytesDropped\x125\n" +
+	"\adropped\x18? \x03(\v2\x1b.safefile.v1.DroppedContentR\adropped\"\x82\x01\n" +
+	"\vRestoreRoom\x12!\n" +
+	"\fneeded_bytes\x18\x01 \x01(\x03R\vneededBytes\x12\x1d\n" +
+	"\n" +
+	"free_bytes\x18\x02 \x01(\x03R\tfreeBytes\x12\x1d\n" +
+	"\n" +
+	"kept_bytes\x18\x03 \x01(\x03R\tkeptBytes\x12\x12\n" +
+	"\x04fits\x18\x04 \x01(\bR\x04fits\"y\n" +
+	"\x0eDroppedContent\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x03 \x01(\x03R\tsizeBytes\x12\x18\n" +
+	"\adamaged\x18\x04 \x01(\bR\adamaged\"\xbe\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -6641,7 +6867,7 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
@@ -6666,207 +6892,211 @@ var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(*StartRestoreRequest)(nil),    // 20: safefile.v1.StartRestoreRequest
 	(*StartRestoreResponse)(nil),   // 21: safefile.v1.StartRestoreResponse
 	(*RestoreProgress)(nil),        // 22: safefile.v1.RestoreProgress
-	(*RestoreItem)(nil),            // 23: safefile.v1.RestoreItem
-	(*Restore)(nil),                // 24: safefile.v1.Restore
-	(*GetRestoreRequest)(nil),      // 25: safefile.v1.GetRestoreRequest
-	(*GetRestoreResponse)(nil),     // 26: safefile.v1.GetRestoreResponse
-	(*ListRestoresRequest)(nil),    // 27: safefile.v1.ListRestoresRequest
-	(*ListRestoresResponse)(nil),   // 28: safefile.v1.ListRestoresResponse
-	(*WatchRestoreRequest)(nil),    // 29: safefile.v1.WatchRestoreRequest
-	(*WatchRestoreResponse)(nil),   // 30: safefile.v1.WatchRestoreResponse
-	(*CancelRestoreRequest)(nil),   // 31: safefile.v1.CancelRestoreRequest
-	(*CancelRestoreResponse)(nil),  // 32: safefile.v1.CancelRestoreResponse
-	(*VerifyStoreRequest)(nil),     // 33: safefile.v1.VerifyStoreRequest
-	(*VerifyProgress)(nil),         // 34: safefile.v1.VerifyProgress
-	(*VerifyFinding)(nil),          // 35: safefile.v1.VerifyFinding
-	(*VerifySummary)(nil),          // 36: safefile.v1.VerifySummary
-	(*VerifyStoreResponse)(nil),    // 37: safefile.v1.VerifyStoreResponse
-	(*ApplyRetentionRequest)(nil),  // 38: safefile.v1.ApplyRetentionRequest
-	(*RevisionRange)(nil),          // 39: safefile.v1.RevisionRange
-	(*ApplyRetentionResponse)(nil), // 40: safefile.v1.ApplyRetentionResponse
-	(*PurgeRevisionsRequest)(nil),  // 41: safefile.v1.PurgeRevisionsRequest
-	(*RemainingRevision)(nil),      // 42: safefile.v1.RemainingRevision
-	(*PurgeRevisionsResponse)(nil), // 43: safefile.v1.PurgeRevisionsResponse
-	(*RetentionPolicy)(nil),        // 44: safefile.v1.RetentionPolicy
-	(*GetRetentionRequest)(nil),    // 45: safefile.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),   // 46: safefile.v1.GetRetentionResponse
-	(*SetRetentionRequest)(nil),    // 47: safefile.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 48: safefile.v1.SetRetentionResponse
-	(*ExportTreeRequest)(nil),      // 49: safefile.v1.ExportTreeRequest
-	(*ExportTreeResponse)(nil),     // 50: safefile.v1.ExportTreeResponse
-	(*ImportHeader)(nil),           // 51: safefile.v1.ImportHeader
-	(*ImportTreeRequest)(nil),      // 52: safefile.v1.ImportTreeRequest
-	(*ImportTreeResponse)(nil),     // 53: safefile.v1.ImportTreeResponse
-	(*RebuildIndexRequest)(nil),    // 54: safefile.v1.RebuildIndexRequest
-	(*RebuildIndexResponse)(nil),   // 55: safefile.v1.RebuildIndexResponse
-	(*CloseIncidentRequest)(nil),   // 56: safefile.v1.CloseIncidentRequest
-	(*CloseIncidentResponse)(nil),  // 57: safefile.v1.CloseIncidentResponse
-	(*ListIncidentsRequest)(nil),   // 58: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 59: safefile.v1.ListIncidentsResponse
-	(*Mirror)(nil),                 // 60: safefile.v1.Mirror
-	(*GetMirrorRequest)(nil),       // 61: safefile.v1.GetMirrorRequest
-	(*GetMirrorResponse)(nil),      // 62: safefile.v1.GetMirrorResponse
-	(*WaitForMirrorRequest)(nil),   // 63: safefile.v1.WaitForMirrorRequest
-	(*WaitForMirrorResponse)(nil),  // 64: safefile.v1.WaitForMirrorResponse
-	(*VerifyMirrorRequest)(nil),    // 65: safefile.v1.VerifyMirrorRequest
-	(*VerifyMirrorResponse)(nil),   // 66: safefile.v1.VerifyMirrorResponse
-	(*MirrorCounts)(nil),           // 67: safefile.v1.MirrorCounts
-	(*MirrorFinding)(nil),          // 68: safefile.v1.MirrorFinding
-	(*PruneMirrorRequest)(nil),     // 69: safefile.v1.PruneMirrorRequest
-	(*PruneMirrorResponse)(nil),    // 70: safefile.v1.PruneMirrorResponse
-	(*SuspectSnapshots)(nil),       // 71: safefile.v1.SuspectSnapshots
-	nil,                            // 72: safefile.v1.UndoSelector.LabelsEntry
-	nil,                            // 73: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 74: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 75: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 76: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 77: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 78: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 79: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 80: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 81: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 82: google.protobuf.Duration
-	(*status.Status)(nil),          // 83: google.rpc.Status
-	(FileType)(0),                  // 84: safefile.v1.FileType
-	(*Incident)(nil),               // 85: safefile.v1.Incident
+	(*RestoreRoom)(nil),            // 23: safefile.v1.RestoreRoom
+	(*DroppedContent)(nil),         // 24: safefile.v1.DroppedContent
+	(*RestoreItem)(nil),            // 25: safefile.v1.RestoreItem
+	(*Restore)(nil),                // 26: safefile.v1.Restore
+	(*GetRestoreRequest)(nil),      // 27: safefile.v1.GetRestoreRequest
+	(*GetRestoreResponse)(nil),     // 28: safefile.v1.GetRestoreResponse
+	(*ListRestoresRequest)(nil),    // 29: safefile.v1.ListRestoresRequest
+	(*ListRestoresResponse)(nil),   // 30: safefile.v1.ListRestoresResponse
+	(*WatchRestoreRequest)(nil),    // 31: safefile.v1.WatchRestoreRequest
+	(*WatchRestoreResponse)(nil),   // 32: safefile.v1.WatchRestoreResponse
+	(*CancelRestoreRequest)(nil),   // 33: safefile.v1.CancelRestoreRequest
+	(*CancelRestoreResponse)(nil),  // 34: safefile.v1.CancelRestoreResponse
+	(*VerifyStoreRequest)(nil),     // 35: safefile.v1.VerifyStoreRequest
+	(*VerifyProgress)(nil),         // 36: safefile.v1.VerifyProgress
+	(*VerifyFinding)(nil),          // 37: safefile.v1.VerifyFinding
+	(*VerifySummary)(nil),          // 38: safefile.v1.VerifySummary
+	(*VerifyStoreResponse)(nil),    // 39: safefile.v1.VerifyStoreResponse
+	(*ApplyRetentionRequest)(nil),  // 40: safefile.v1.ApplyRetentionRequest
+	(*RevisionRange)(nil),          // 41: safefile.v1.RevisionRange
+	(*ApplyRetentionResponse)(nil), // 42: safefile.v1.ApplyRetentionResponse
+	(*PurgeRevisionsRequest)(nil),  // 43: safefile.v1.PurgeRevisionsRequest
+	(*RemainingRevision)(nil),      // 44: safefile.v1.RemainingRevision
+	(*PurgeRevisionsResponse)(nil), // 45: safefile.v1.PurgeRevisionsResponse
+	(*RetentionPolicy)(nil),        // 46: safefile.v1.RetentionPolicy
+	(*GetRetentionRequest)(nil),    // 47: safefile.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),   // 48: safefile.v1.GetRetentionResponse
+	(*SetRetentionRequest)(nil),    // 49: safefile.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 50: safefile.v1.SetRetentionResponse
+	(*ExportTreeRequest)(nil),      // 51: safefile.v1.ExportTreeRequest
+	(*ExportTreeResponse)(nil),     // 52: safefile.v1.ExportTreeResponse
+	(*ImportHeader)(nil),           // 53: safefile.v1.ImportHeader
+	(*ImportTreeRequest)(nil),      // 54: safefile.v1.ImportTreeRequest
+	(*ImportTreeResponse)(nil),     // 55: safefile.v1.ImportTreeResponse
+	(*RebuildIndexRequest)(nil),    // 56: safefile.v1.RebuildIndexRequest
+	(*RebuildIndexResponse)(nil),   // 57: safefile.v1.RebuildIndexResponse
+	(*CloseIncidentRequest)(nil),   // 58: safefile.v1.CloseIncidentRequest
+	(*CloseIncidentResponse)(nil),  // 59: safefile.v1.CloseIncidentResponse
+	(*ListIncidentsRequest)(nil),   // 60: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 61: safefile.v1.ListIncidentsResponse
+	(*Mirror)(nil),                 // 62: safefile.v1.Mirror
+	(*GetMirrorRequest)(nil),       // 63: safefile.v1.GetMirrorRequest
+	(*GetMirrorResponse)(nil),      // 64: safefile.v1.GetMirrorResponse
+	(*WaitForMirrorRequest)(nil),   // 65: safefile.v1.WaitForMirrorRequest
+	(*WaitForMirrorResponse)(nil),  // 66: safefile.v1.WaitForMirrorResponse
+	(*VerifyMirrorRequest)(nil),    // 67: safefile.v1.VerifyMirrorRequest
+	(*VerifyMirrorResponse)(nil),   // 68: safefile.v1.VerifyMirrorResponse
+	(*MirrorCounts)(nil),           // 69: safefile.v1.MirrorCounts
+	(*MirrorFinding)(nil),          // 70: safefile.v1.MirrorFinding
+	(*PruneMirrorRequest)(nil),     // 71: safefile.v1.PruneMirrorRequest
+	(*PruneMirrorResponse)(nil),    // 72: safefile.v1.PruneMirrorResponse
+	(*SuspectSnapshots)(nil),       // 73: safefile.v1.SuspectSnapshots
+	nil,                            // 74: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 75: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 76: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 77: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 78: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 79: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 80: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 81: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 82: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 83: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 84: google.protobuf.Duration
+	(*status.Status)(nil),          // 85: google.rpc.Status
+	(FileType)(0),                  // 86: safefile.v1.FileType
+	(*Incident)(nil),               // 87: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	75,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	75,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	76,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	77,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	78,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	75,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	75,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	79,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	80,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	79,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	80,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	79,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	75,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	72,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
-	81,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	81,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	77,  // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	77,  // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	78,  // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	79,  // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	80,  // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	77,  // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	77,  // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	81,  // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	82,  // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	81,  // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	82,  // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	81,  // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	77,  // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	74,  // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	83,  // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	83,  // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
 	19,  // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
 	0,   // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	73,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
-	24,  // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
+	75,  // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	26,  // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,   // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	82,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
-	83,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
-	2,   // 23: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	83,  // 24: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	84,  // 25: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	20,  // 26: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	22,  // 27: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	23,  // 28: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	83,  // 29: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	81,  // 30: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	81,  // 31: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	24,  // 32: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	24,  // 33: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	22,  // 34: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	23,  // 35: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	24,  // 36: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
-	3,   // 37: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	82,  // 38: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	34,  // 39: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	35,  // 40: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	36,  // 41: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	44,  // 42: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	82,  // 43: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	39,  // 44: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	82,  // 45: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
-	4,   // 46: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
-	39,  // 47: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
-	42,  // 48: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
-	81,  // 49: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
-	82,  // 50: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	82,  // 51: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
-	44,  // 52: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	44,  // 53: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	44,  // 54: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	81,  // 55: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	76,  // 56: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	77,  // 57: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	78,  // 58: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,   // 59: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	74,  // 60: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	51,  // 61: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	77,  // 62: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	78,  // 63: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	24,  // 64: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	82,  // 65: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	85,  // 66: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
-	71,  // 67: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
-	85,  // 68: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	81,  // 69: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
-	81,  // 70: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
-	82,  // 71: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
-	82,  // 72: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
-	82,  // 73: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
-	60,  // 74: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	60,  // 75: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
-	67,  // 76: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
-	68,  // 77: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
-	67,  // 78: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
-	5,   // 79: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	7,   // 80: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	9,   // 81: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	11,  // 82: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	13,  // 83: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	15,  // 84: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	17,  // 85: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	20,  // 86: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	25,  // 87: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	27,  // 88: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	29,  // 89: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	31,  // 90: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	33,  // 91: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	38,  // 92: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	41,  // 93: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
-	61,  // 94: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
-	63,  // 95: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
-	65,  // 96: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
-	69,  // 97: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
-	45,  // 98: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	47,  // 99: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	49,  // 100: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	52,  // 101: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	54,  // 102: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	58,  // 103: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	56,  // 104: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
-	6,   // 105: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	8,   // 106: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	10,  // 107: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	12,  // 108: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	14,  // 109: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	16,  // 110: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	18,  // 111: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	21,  // 112: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	26,  // 113: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	28,  // 114: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	30,  // 115: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	32,  // 116: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	37,  // 117: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	40,  // 118: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	43,  // 119: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
-	62,  // 120: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
-	64,  // 121: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
-	66,  // 122: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
-	70,  // 123: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
-	46,  // 124: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	48,  // 125: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	50,  // 126: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	53,  // 127: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	55,  // 128: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	59,  // 129: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	57,  // 130: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
-	105, // [105:131] is the sub-list for method output_type
-	79,  // [79:105] is the sub-list for method input_type
-	79,  // [79:79] is the sub-list for extension type_name
-	79,  // [79:79] is the sub-list for extension extendee
-	0,   // [0:79] is the sub-list for field type_name
+	84,  // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	85,  // 22: safefile.v1.RestoreProgress.incomplete_error:type_name -> google.rpc.Status
+	23,  // 23: safefile.v1.RestoreProgress.room:type_name -> safefile.v1.RestoreRoom
+	24,  // 24: safefile.v1.RestoreProgress.dropped:type_name -> safefile.v1.DroppedContent
+	2,   // 25: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
+	85,  // 26: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	86,  // 27: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	20,  // 28: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	22,  // 29: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	25,  // 30: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	85,  // 31: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	83,  // 32: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	83,  // 33: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	26,  // 34: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	26,  // 35: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	22,  // 36: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	25,  // 37: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	26,  // 38: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	3,   // 39: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
+	84,  // 40: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	36,  // 41: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	37,  // 42: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	38,  // 43: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	46,  // 44: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	84,  // 45: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	41,  // 46: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	84,  // 47: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	4,   // 48: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
+	41,  // 49: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
+	44,  // 50: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
+	83,  // 51: safefile.v1.PurgeRevisionsResponse.mirror_leave_time:type_name -> google.protobuf.Timestamp
+	84,  // 52: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	84,  // 53: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	46,  // 54: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	46,  // 55: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	46,  // 56: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	83,  // 57: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	78,  // 58: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	79,  // 59: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	80,  // 60: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,   // 61: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	76,  // 62: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	53,  // 63: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	79,  // 64: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	80,  // 65: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	26,  // 66: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	84,  // 67: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	87,  // 68: safefile.v1.CloseIncidentResponse.incident:type_name -> safefile.v1.Incident
+	73,  // 69: safefile.v1.CloseIncidentResponse.suspects:type_name -> safefile.v1.SuspectSnapshots
+	87,  // 70: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	83,  // 71: safefile.v1.Mirror.complete_time:type_name -> google.protobuf.Timestamp
+	83,  // 72: safefile.v1.Mirror.state_time:type_name -> google.protobuf.Timestamp
+	84,  // 73: safefile.v1.Mirror.lag:type_name -> google.protobuf.Duration
+	84,  // 74: safefile.v1.Mirror.lag_max:type_name -> google.protobuf.Duration
+	84,  // 75: safefile.v1.Mirror.keep:type_name -> google.protobuf.Duration
+	62,  // 76: safefile.v1.GetMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	62,  // 77: safefile.v1.WaitForMirrorResponse.mirror:type_name -> safefile.v1.Mirror
+	69,  // 78: safefile.v1.VerifyMirrorResponse.progress:type_name -> safefile.v1.MirrorCounts
+	70,  // 79: safefile.v1.VerifyMirrorResponse.finding:type_name -> safefile.v1.MirrorFinding
+	69,  // 80: safefile.v1.VerifyMirrorResponse.summary:type_name -> safefile.v1.MirrorCounts
+	5,   // 81: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	7,   // 82: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	9,   // 83: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	11,  // 84: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	13,  // 85: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	15,  // 86: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	17,  // 87: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	20,  // 88: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	27,  // 89: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	29,  // 90: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	31,  // 91: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	33,  // 92: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	35,  // 93: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	40,  // 94: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	43,  // 95: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	63,  // 96: safefile.v1.RecoveryService.GetMirror:input_type -> safefile.v1.GetMirrorRequest
+	65,  // 97: safefile.v1.RecoveryService.WaitForMirror:input_type -> safefile.v1.WaitForMirrorRequest
+	67,  // 98: safefile.v1.RecoveryService.VerifyMirror:input_type -> safefile.v1.VerifyMirrorRequest
+	71,  // 99: safefile.v1.RecoveryService.PruneMirror:input_type -> safefile.v1.PruneMirrorRequest
+	47,  // 100: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	49,  // 101: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	51,  // 102: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	54,  // 103: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	56,  // 104: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	60,  // 105: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	58,  // 106: safefile.v1.RecoveryService.CloseIncident:input_type -> safefile.v1.CloseIncidentRequest
+	6,   // 107: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	8,   // 108: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	10,  // 109: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	12,  // 110: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	14,  // 111: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	16,  // 112: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	18,  // 113: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	21,  // 114: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	28,  // 115: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	30,  // 116: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	32,  // 117: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	34,  // 118: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	39,  // 119: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	42,  // 120: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	45,  // 121: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	64,  // 122: safefile.v1.RecoveryService.GetMirror:output_type -> safefile.v1.GetMirrorResponse
+	66,  // 123: safefile.v1.RecoveryService.WaitForMirror:output_type -> safefile.v1.WaitForMirrorResponse
+	68,  // 124: safefile.v1.RecoveryService.VerifyMirror:output_type -> safefile.v1.VerifyMirrorResponse
+	72,  // 125: safefile.v1.RecoveryService.PruneMirror:output_type -> safefile.v1.PruneMirrorResponse
+	48,  // 126: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	50,  // 127: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	52,  // 128: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	55,  // 129: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	57,  // 130: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	61,  // 131: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	59,  // 132: safefile.v1.RecoveryService.CloseIncident:output_type -> safefile.v1.CloseIncidentResponse
+	107, // [107:133] is the sub-list for method output_type
+	81,  // [81:107] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -6888,31 +7118,31 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*StartRestoreRequest_PlanId)(nil),
 		(*StartRestoreRequest_AsOfSnapshot)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[25].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[27].OneofWrappers = []any{
 		(*WatchRestoreResponse_Progress)(nil),
 		(*WatchRestoreResponse_Item)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[32].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[34].OneofWrappers = []any{
 		(*VerifyStoreResponse_Progress)(nil),
 		(*VerifyStoreResponse_Finding)(nil),
 		(*VerifyStoreResponse_Summary)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[44].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[46].OneofWrappers = []any{
 		(*ExportTreeRequest_AsOfTime)(nil),
 		(*ExportTreeRequest_AsOfOperation)(nil),
 		(*ExportTreeRequest_AsOfSnapshot)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[45].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[47].OneofWrappers = []any{
 		(*ExportTreeResponse_Header)(nil),
 		(*ExportTreeResponse_Chunk)(nil),
 		(*ExportTreeResponse_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[47].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[49].OneofWrappers = []any{
 		(*ImportTreeRequest_Header)(nil),
 		(*ImportTreeRequest_Chunk)(nil),
 		(*ImportTreeRequest_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[61].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[63].OneofWrappers = []any{
 		(*VerifyMirrorResponse_Progress)(nil),
 		(*VerifyMirrorResponse_Finding)(nil),
 		(*VerifyMirrorResponse_Summary)(nil),
@@ -6923,7 +7153,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   70,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

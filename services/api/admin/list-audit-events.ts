@@ -5,6 +5,7 @@ import { isWithin } from "../../model/path.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
+import { shownName } from "../../volume/history-root.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
@@ -56,7 +57,7 @@ export const listAuditEvents =
       if (event) events.push(event);
       last = recorded;
     }
-    const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => `.safefile/${name}`);
+    const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => shownName(catalog.volume, name));
     return { events, nextPageToken, damagedFiles, recording: trail !== undefined };
   };
 

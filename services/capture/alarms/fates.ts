@@ -1,3 +1,4 @@
+import { hotAmong } from "../../history/coordination/offer.js";
 import { isClaimed } from "../../history/manifest/tree-claim.js";
 import { sameBytes } from "../../model/content.js";
 import type { Damage } from "../../model/damage.js";
@@ -6,6 +7,7 @@ import { fingerprintOf } from "../../model/fingerprints.js";
 import { linkContent } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { OldNames } from "../../volume/scan/old-names.js";
 import type { Captures } from "../engine/captures.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
 import { type Item, isProven } from "../engine/item.js";
@@ -48,15 +50,19 @@ export class Fates {
   /** By the way in which attributes have changed: the last probe. A number is the candidate that has the bytes. */
   private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
   private readonly beganMs = Date.now();
+  /** From before the walk. */
+  private readonly generation: number;
 
   constructor(
     private readonly dependencies: FatesDependencies,
     private readonly arrivals: Arrivals,
-  ) {}
+  ) {
+    this.generation = dependencies.archive.generation;
+  }
 
   /** Leaves out the suspects that the service is changing, or has changed since the walk. */
   async of(suspects: readonly Suspect[]): Promise<Map<Suspect, Fate>> {
-    const { archive, captures } = this.dependencies;
+    const { archive } = this.dependencies;
     const fates = new Map<Suspect, Fate>();
     if (suspects.length === 0) return fates;
     // A large transaction has its heads before its live files.
@@ -66,13 +72,22 @@ export class Fates {
       fates.set(each, await this.fateOf(each));
     });
     const lost = [...fates].flatMap(([each, { damage }]) => (damage || !each.walked ? each : []));
-    if (lost.length > 0) for (const each of await captures.comparison.outdated(lost)) fates.delete(each as Suspect);
+    if (lost.length > 0) for (const each of await this.outdated(lost)) fates.delete(each as Suspect);
     return fates;
   }
 
   /** The new file that has taken the place of a deleted one, by its name. */
   successorOf({ head, walked }: Suspect): FilePath | undefined {
     return walked ? undefined : this.arrivals.namesakesOf(head).find(({ isNew }) => isNew)?.path;
+  }
+
+  /** While the head tables are those of the walk, only a path with a baton can have another head. */
+  private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
+    const { volume, archive, captures } = this.dependencies;
+    const paths = suspects.map(({ path }) => path);
+    const hot = await hotAmong(volume, paths);
+    const isSame = (await archive.refresh()) === this.generation;
+    return await captures.comparison.outdated(isSame ? suspects.filter(({ path }) => hot.has(path)) : suspects);
   }
 
   /** Looks again at links, and at missing files whose head may be newer than the listing. */
@@ -90,6 +105,9 @@ export class Fates {
       return !walked && stat.sizeBytes === head.sizeBytes;
     };
     const there = new Set(doubtful.filter(isThere));
+    // GlusterFS may still find a file by the name that it had before a rename at another host.
+    const oldNames = new OldNames(this.dependencies.volume);
+    for (const each of there) if (!each.walked && (await oldNames.has(each.path))) there.delete(each);
     return suspects.filter((each) => !there.has(each));
   }
 

@@ -6,6 +6,7 @@ import type { Operation } from "../../model/operation-request.js";
 import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
 import { isFinished } from "../../storage/protocol/baton.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import { inHistory } from "../../volume/history-root.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
@@ -17,7 +18,7 @@ import type { Plan } from "../../write/pipeline/plan.js";
 import { changeOf, contentOf, recordOf } from "./changes.js";
 import type { Comparison, Examining } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, leaveOut, leaveUnpublished } from "./item.js";
+import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
 
@@ -121,7 +122,7 @@ export class Journaling {
     if (!isLarge && !(takesUnsteady && verdict === "left out" && looked?.is === "changing")) return;
     const { sizeBytes = 0 } = (looked?.is === "entry" ? looked : item.walked)?.stat ?? {};
     // If this replica dies here, the end of its incarnation removes the file.
-    const name = volume.control(`fenced/${incarnation.nextOperation()}.capture`);
+    const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
     this.copies.set(item, { name });
     const sink = async (bytes: Uint8Array, position: number): Promise<void> => {
@@ -131,9 +132,9 @@ export class Journaling {
       await appendWithHoles(file, bytes, position);
     };
     const settledNs = await this.comparison.settledNs();
-    const { signal } = this.request;
+    const { signal, tree } = this.request;
     const reading = { reads: () => true, sink, settledNs, refreshes: false, takesUnsteady, signal };
-    const copied = await readSteadily(volume, path, reading);
+    const copied = await readSteadily(volume, path, { ...reading, leavesSparse: mayLeaveSparse(item, tree) });
     await this.comparison.judgeBy(item, copied, settledNs, examining);
     if (item.verdict !== "differs" || copied.is !== "entry" || !copied.sha256) return;
     await file.sync();

@@ -1,5 +1,6 @@
 /** The room that captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
+import { historyOf } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
 
@@ -12,7 +13,7 @@ export const leftBytesOf = (room: { sizeBytes: number }): number =>
   Math.min(LEFT_BYTES_MAX, LEFT_SHARE * room.sizeBytes);
 
 export async function freeBytesOf(volume: Volume): Promise<number> {
-  const room = await volume.space?.().room();
+  const room = await historyOf(volume).space?.().room();
   if (!room) return Number.POSITIVE_INFINITY;
   if (room.inodesFree < Math.min(LEFT_INODES, LEFT_SHARE * room.inodes)) return 0;
   return Math.max(0, Math.floor(room.freeBytes - leftBytesOf(room)));

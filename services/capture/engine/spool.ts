@@ -2,6 +2,7 @@ import { crc32c } from "@node-rs/crc32";
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { spend } from "../../model/spent-buffers.js";
 import { readHandle } from "../../storage/objects/store.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { assertRoom } from "./room.js";
@@ -32,7 +33,7 @@ export class Spool implements AsyncDisposable {
     await assertRoom(volume, all.length, this.path);
     if (!this.file) {
       // If this replica dies here, the end of its incarnation removes the file.
-      const name = volume.control(`fenced/${incarnation.nextOperation()}.capture`);
+      const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
       this.file = { name, handle: await volume.create(name) };
     }
     await this.file.handle.write(all, this.writtenBytes);

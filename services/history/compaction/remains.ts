@@ -6,6 +6,7 @@ import { ownerOf } from "../../storage/objects/store.js";
 import { DoubtError, FOUND, linkFound } from "../../storage/protocol/found.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
+import { inHistory, shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 
@@ -35,7 +36,8 @@ export async function keepRemains(
 export async function keepUnrecorded(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<void> {
   const kept = await keepObjects(dependencies.volume, unrecordedOf(dependencies, incarnation));
   if (kept.length === 0) return;
-  const message = `The journal ${incarnation} has lost records of committed changes. Their contents may be in ${kept[0]}${andMore(kept.length)}, which .safefile/${FOUND}/ keeps. Run \`safefile verify\`.`;
+  const found = shownName(dependencies.volume, inHistory(dependencies.volume, FOUND));
+  const message = `The journal ${incarnation} has lost records of committed changes. Their contents may be in ${kept[0]}${andMore(kept.length)}, which ${found}/ keeps. Run \`safefile verify\`.`;
   dependencies.warn("files were moved to found/", new DoubtError(message));
 }
 

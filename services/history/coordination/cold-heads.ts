@@ -7,6 +7,7 @@ import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { threadVolumes } from "../../volume/thread.js";
 import type { Volume } from "../../volume/volume.js";
 import { Claims } from "../claims/claims.js";
 import { beginHistory } from "../manifest/first-manifest.js";
@@ -119,9 +120,18 @@ export class ColdHeads implements ColdPaths {
     const { manifests } = this.archive;
     const { name, manifest } = manifests.known;
     if (name !== this.durableName || isOffered(manifest, path) || isClaimed(manifest, path)) return undefined;
+    const witness = this.forLane(batonOfManifest(name));
+    if (witness === undefined) return undefined;
     // `headForWriter` meets the same failure, and reports it.
     const head = await this.headOf(path).catch(() => undefined);
-    return head && manifests.known.name === name ? { ...head, witness: batonOfManifest(name) } : undefined;
+    return head && manifests.known.name === name ? { ...head, witness } : undefined;
+  }
+
+  /** The volume's thread knows only `.safefile`, and cannot get past the caches of a network file system. */
+  private forLane(name: string): string | undefined {
+    const { volume } = this;
+    if (volume.roots?.history.kind === "network") return undefined;
+    return volume.roots && threadVolumes.has(volume) ? volume.control(name).at : name;
   }
 
   mayBePacked(operation: OperationId): boolean {

@@ -1,6 +1,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
+import { historyOf } from "../../volume/history-root.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
 import { type Block, BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
@@ -156,7 +157,7 @@ export class PackFile {
   private stored({ offset, length }: Block): Promise<Buffer> {
     const { volume } = this.dependencies;
     // One call in the place of three, which is most of what a lookup costs. A network volume would pass its caches by.
-    if (volume.kind === "local" && length <= PIECE_BYTES_MAX)
+    if (historyOf(volume).kind === "local" && length <= PIECE_BYTES_MAX)
       return onFile(volume, this.ref, async (file) => asBuffer(await volume.readPiece(file, length, offset)));
     return withFile(volume, this.ref, (handle) => readAt(handle, offset, length));
   }

@@ -4,6 +4,7 @@ import { keepObjects } from "../../history/compaction/remains.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { fetchedManifestName } from "../../mirror/repair.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
@@ -11,6 +12,7 @@ import { EXACT_TREES, type Format } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
+import { shownName, withinRoot } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import type { Volume } from "../../volume/volume.js";
 import { batonLayouts } from "./baton-survey.js";
@@ -69,7 +71,7 @@ export class ManifestRepair {
     if (!manifest) return;
     this.tellLosses(report);
     for (const { name, file } of findings.packs.returning)
-      await report.step(`bring the pack ${name} back from .safefile/${file}`, async () => {
+      await report.step(`bring the pack ${name} back from ${shownName(this.volume, file)}`, async () => {
         await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
         await keepFound(volume, `${PACKS_DIRECTORY}/${name}`);
         await renameOnce(volume, volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
@@ -81,7 +83,7 @@ export class ManifestRepair {
     for (const { name, file } of spare) {
       const isForgotten = forgotten.some((each) => each.name === name);
       const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
-      await report.step(`move .safefile/${file} to found/${why}`, () => keepFound(volume, file));
+      await report.step(`move ${shownName(this.volume, file)} to found/${why}`, () => keepFound(volume, file));
     }
     await this.keepLoose(manifest, report);
     await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
@@ -93,7 +95,8 @@ export class ManifestRepair {
       });
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
-    for (const { file } of locked) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+    for (const { file } of locked)
+      await report.step(`move ${shownName(this.volume, file)} to found/`, () => keepFound(volume, file));
   }
 
   /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */
@@ -130,10 +133,10 @@ export class ManifestRepair {
       if (!locked.has(name)) report.lose(`the missing pack ${name} with ${counted(changes, "change")}${rest}`);
     for (const { file } of packs.conflicting)
       report.lose(
-        `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
+        `the revisions that only ${shownName(this.volume, file)} has: it overlaps a pack that counts, and stays for a person`,
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
-    const kept = this.isRebuilt && mayLackPaths(packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
+    const kept = this.isRebuilt && mayLackPaths(manifests, packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
     if (kept.length > 0)
       report.lose(
         `the proof that ${counted(kept.length, "snapshot")} lack no path. They stay, and their trees count as not captured`,
@@ -193,7 +196,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     // Or the next repair would bring them back from `found/`.
     ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
     // A path that is lost or forgotten would count as one that did not exist, and a restore could delete its file.
-    ...(mayLackPaths(packs, isLost) && {
+    ...(mayLackPaths(manifests, packs, isLost) && {
       snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
       captures: undefined,
     }),
@@ -205,8 +208,13 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
   return manifest;
 }
 
-const mayLackPaths = ({ missing, locked, unread }: PackChoice, isLost: boolean): boolean =>
-  isLost || missing.length + locked.length + unread.length > 0;
+function mayLackPaths({ sound: [newest] }: ManifestSurvey, packs: PackChoice, isLost: boolean): boolean {
+  if (packs.missing.length + packs.locked.length + packs.unread.length > 0) return true;
+  const namesOf = (all: Manifest["packs"]): string => `${all.map(({ name }) => name).sort()}`;
+  // With exactly the packs of the mirror's state, its snapshots are as complete as after a rebuild.
+  const isMirrored = newest?.files.map(withinRoot).includes(fetchedManifestName(newest.name));
+  return isLost && !(newest && isMirrored && namesOf(newest.manifest.packs) === namesOf(packs.survey.listed));
+}
 
 async function incarnationsWithObjects(volume: Volume): Promise<Set<string>> {
   const found = new Set<string>();

@@ -3,6 +3,7 @@ import { leastOf } from "../../history/manifest/evidence.js";
 import { decodeManifest } from "../../history/manifest/manifest.js";
 import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/manifest/manifests.js";
 import { FOUND } from "../../storage/protocol/found.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed, readAll } from "./files.js";
 import { RepairRefusedError } from "./report.js";
@@ -33,7 +34,7 @@ const newestFirst = (left: string, right: string): number => numberOf(right) - n
 export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
   const byName = new Map<string, SoundManifest>();
   const written: string[] = [];
-  for (const directory of [MANIFESTS, FOUND])
+  for (const directory of [MANIFESTS, inHistory(volume, FOUND)])
     for (const leaf of await listed(volume, directory)) {
       const [, name] = MANIFEST.exec(leaf) ?? [];
       if (!name) continue;

@@ -2,6 +2,7 @@ import { numberOf } from "../../history/manifest/manifests.js";
 import { HEADER_BYTES, keyIdOf, volumeIdOf } from "../../history/packs/envelope.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { FOUND } from "../../storage/protocol/found.js";
+import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { isUnreadable } from "../verify/scope.js";
 import { listed } from "./files.js";
@@ -25,7 +26,7 @@ export const isInPlace = ({ name, file }: PackPlace): boolean => file === `${PAC
 /** The packs in `history/packs/` and in `found/`, the newest generation first, and the larger one of a generation. */
 export async function packFiles(volume: Volume): Promise<PackPlace[]> {
   const places: PackPlace[] = [];
-  for (const directory of [PACKS_DIRECTORY, FOUND])
+  for (const directory of [PACKS_DIRECTORY, inHistory(volume, FOUND)])
     for (const leaf of await listed(volume, directory)) {
       const [, name] = PACK.exec(leaf) ?? [];
       const file = `${directory}/${leaf}`;

@@ -6,6 +6,7 @@ import { RevisionRemovedError } from "../../read/query/removed.js";
 import { segmentName } from "../../storage/journal/position.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded, unless } from "../../volume/volume.js";
 import { type ContentReader, IntactCopies } from "./copies.js";
@@ -109,7 +110,7 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
 async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: ContentReader): Promise<boolean> {
   const { volume } = scope;
   // If this replica dies here, the end of its incarnation removes the draft.
-  const draft = volume.control(`fenced/${scope.incarnation.nextOperation()}.object`);
+  const draft = volume.control(inHistory(volume, `fenced/${scope.incarnation.nextOperation()}.object`));
   const shard = volume.control(storeName.slice(0, storeName.lastIndexOf("/")));
   const fill = async (): Promise<void> => {
     await using handle = await volume.create(draft);

@@ -6,9 +6,10 @@ import { eachOf } from "../../model/each.js";
 import { ancestorsOf, baseNameOf, type FilePath } from "../../model/path.js";
 import { incarnationOfChain } from "../../monitoring/audit/segment.js";
 import { removeTree } from "../../storage/protocol/names.js";
+import { historyOf } from "../../volume/history-root.js";
 import { succeeded } from "../../volume/volume.js";
 import { MirrorDamagedError } from "../blocks.js";
-import type { MirrorReader } from "../reader.js";
+import { isForeignObject, type MirrorReader } from "../reader.js";
 import { filesOf, type MirrorFile, type State } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { markClosed } from "./first-manifest.js";
@@ -47,7 +48,7 @@ export class Fetching {
     const lacking: MirrorFile[] = [];
     for (const file of files) if (!(await volume.stat(volume.control(file.place)))) lacking.push(file);
     const sizeBytes = bytesOf(lacking);
-    const freeBytes = (await volume.space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    const freeBytes = (await historyOf(volume).space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
     if (freeBytes < sizeBytes)
       throw new RebuildRefusedError(
         `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Free some space, also for the live files.`,
@@ -101,7 +102,7 @@ export class Fetching {
     await removeTree(volume, "audit");
     const progress = this.report.begin("audit");
     const onSkipped = (place: string, why: Error): void => {
-      if (why instanceof MirrorFileUnreadableError && !this.allowIncomplete) throw why;
+      if (why instanceof MirrorFileUnreadableError && !isForeignObject(why) && !this.allowIncomplete) throw why;
       this.report.lose(`the end of ${place}: ${why.message}`);
     };
     for await (const { place, bytes } of this.reader.auditSegments(onSkipped)) {

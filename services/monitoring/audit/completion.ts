@@ -7,6 +7,7 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { closedName, removeTree } from "../../storage/protocol/names.js";
+import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded } from "../../volume/volume.js";
 import type { Catalog, Chain } from "./catalog.js";
@@ -168,7 +169,7 @@ export class Completion {
   private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
     const { volume } = this.catalog;
     // If this replica dies here, the end of its incarnation removes the draft.
-    const draft = `fenced/${this.history.journals.incarnation}.audit`;
+    const draft = inHistory(volume, `fenced/${this.history.journals.incarnation}.audit`);
     await removeTree(volume, draft);
     {
       await using writer = new ChainWriter(volume, chain, this.limits, draft);

@@ -1,4 +1,5 @@
 import { inSlices } from "../../model/event-loop.js";
+import { shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
 import { furthest } from "./retention.js";
@@ -108,7 +109,7 @@ class Verifier {
       this.signal.throwIfAborted();
       const contents = await readSegment(this.volume, segment);
       if (!contents) continue;
-      const file = `.safefile/${segment.name}`;
+      const file = shownName(this.volume, segment.name);
       for await (const frame of inSlices(contents.frames)) {
         const { sequence, payload } = frame;
         const [entry, sha256] = [decodeEntry(payload), hashOf(payload)];

@@ -1,7 +1,8 @@
 import { ulid } from "ulid";
 import { z } from "zod";
 import { renameOnce } from "../../volume/repeats.js";
-import { succeeded, type Volume } from "../../volume/volume.js";
+import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
+import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { Layout } from "./staging.js";
 
@@ -20,9 +21,18 @@ export const UPGRADED = "upgraded";
 export const SPREAD_STAGING = "spread-staging";
 /** The history holds something that version 0.3.0 would misread or drop (old-formats/exact-trees.ts). */
 export const EXACT_TREES = "exact-trees";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES];
+/** The history lies outside `.safefile`. A version that does not know that would take it for lost. */
+export const HISTORY_ROOT = "history-root";
+export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, HISTORY_ROOT];
+/** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
+export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */
 export const REBUILDING = "rebuilding";
+/** Likewise for a rebuild in place. Any other rebuild, also of an older version, would overwrite the live files. */
+export const REBUILDING_IN_PLACE = "rebuilding-in-place";
+
+export const isUnfinished = ({ features }: Format): boolean =>
+  features.includes(REBUILDING) || features.includes(REBUILDING_IN_PLACE);
 
 export class FormatError extends Error {}
 
@@ -84,7 +94,7 @@ export async function readVolumeId(volume: Volume): Promise<string> {
   const text = await volume.readSmall(volume.control("format"));
   if (text === undefined) return (await openFormat(volume)).volumeId;
   const format = parseFormat(text);
-  return (format.features.includes(REBUILDING) ? format : checkFormat(text)).volumeId;
+  return (isUnfinished(format) ? format : checkFormat(text)).volumeId;
 }
 
 /** Gives the volume a format with a new id, durably, unless it has one. */
@@ -92,8 +102,13 @@ export async function createFormat(volume: Volume, version: number, more: readon
   const name = volume.control("format");
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...more];
   const format: Format = { volumeId: ulid(), version, features };
+  if (volume.roots) {
+    // The mark is durable first: a format without it means that the history root is not mounted.
+    format.volumeId = await createHistoryMark(volume.roots, format.volumeId);
+    features.push(HISTORY_ROOT);
+  }
   // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
-  const draft = volume.control(`format.${format.volumeId}`);
+  const draft = volume.control(`format.${volume.roots ? ulid() : format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
   // link(2) answers EPERM on a file system without hard links.
   const hasLinks = await succeeded(succeeded(volume.link(draft, name), ["EEXIST"]), [
@@ -113,7 +128,11 @@ export async function createFormat(volume: Volume, version: number, more: readon
 /** Gives a copy of a volume an id of its own, durably. Older packs keep the id in their headers. */
 export async function changeVolumeId(volume: Volume, volumeId: string): Promise<void> {
   const format = await openFormat(volume);
-  if (format.volumeId !== volumeId) await writeFormat(volume, { ...format, volumeId });
+  if (format.volumeId === volumeId) return;
+  // The history root accepts both ids meanwhile, so the two match after a crash at any step.
+  if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId, formerId: format.volumeId });
+  await writeFormat(volume, { ...format, volumeId });
+  if (volume.roots) await replaceHistoryMark(volume.roots, { volumeId });
 }
 
 /** Replaces the file, or makes it, durably. */
@@ -143,10 +162,26 @@ export function parseFormat(text: string): Format {
   }
 }
 
+/** Undefined if the file is missing or damaged. */
+export async function formatLeft(volume: Volume): Promise<Format | undefined> {
+  const name = volume.control("format");
+  // A network volume may miss a file that another host has just replaced.
+  const text = (await volume.readSmall(name)) ?? ((await volume.isThere(name)) ? await volume.readSmall(name) : "");
+  try {
+    return parseFormat(text ?? "");
+  } catch {
+    return undefined;
+  }
+}
+
 /** Throws FormatError. */
 export function checkFormat(text: string): Format {
   const format = parseFormat(text);
-  if (format.features.includes(REBUILDING)) throw new UnfinishedRebuildError();
+  if (format.features.includes(MOVING_HISTORY))
+    throw new HistoryRootError(
+      "A move of the history has not ended. Let `safefile-server move-history` end, or run it again.",
+    );
+  if (isUnfinished(format)) throw new UnfinishedRebuildError();
   if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
       `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,

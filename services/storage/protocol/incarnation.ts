@@ -4,11 +4,11 @@ import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/spending.js";
-import { codeOf, ignoreRefusal, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { codeOf, ignoreRefusal, type Name, type Roots, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
 import { FEATURES, VERSION } from "./format.js";
-import { closedName, probeName, stagingOf } from "./names.js";
+import { closedName, historyBeatName, probeName, stagingOf } from "./names.js";
 import { innerDirectories, type Layout } from "./staging.js";
 
 const Identity = z.object({
@@ -23,6 +23,8 @@ const Identity = z.object({
   features: z.array(z.string()).optional(),
   /** Whether it follows the index to another Redis server; missing up to version 0.4.0. */
   followsIndex: z.boolean().optional(),
+  /** Tells a repair that has no `format` where the history is. */
+  hasHistoryRoot: z.boolean().optional(),
   /** Whether it keeps `systemXattrs` in records. Likewise. */
   keepsSystemXattrs: z.boolean().optional(),
 });
@@ -40,6 +42,7 @@ export class Incarnation {
   private sequence = 0;
   private isIdentified = false;
   private hasStaging = false;
+  private controlInode: bigint | undefined;
   /** The error that keeps this incarnation off the volume; undefined once it has entered. */
   private obstacle: unknown;
   private entering: Promise<void> | undefined;
@@ -100,6 +103,7 @@ export class Incarnation {
       format: VERSION,
       features: FEATURES,
       followsIndex: true,
+      ...(this.volume.roots && { hasHistoryRoot: true }),
       keepsSystemXattrs: true,
     });
     try {
@@ -138,8 +142,17 @@ export class Incarnation {
       return true;
     }
     const alive = await touchMember(this.volume, this.id);
+    if (alive && this.volume.roots) await this.beatInHistory(this.volume.roots).catch(ignoreRefusal);
     const [firstToGo = stagingOf(this.id)] = innerDirectories(this.layout, this.id);
     return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
+  }
+
+  /** A write, which shows when the history root hangs. It also tells a copy of the tree that this history is in use. */
+  private async beatInHistory({ history }: Roots): Promise<void> {
+    this.controlInode ??= (await this.volume.stat(this.volume.control(".")))?.inode ?? 0n;
+    const name = history.control(historyBeatName(this.id, this.controlInode));
+    if (await succeeded(history.touch(name), ["ENOENT"])) return;
+    await succeeded(history.createWith(name, "", false), ["EEXIST", "ENOENT"]);
   }
 
   /**
@@ -156,6 +169,8 @@ export class Incarnation {
         await link();
       }
       await this.volume.unlink(probe);
+      // A history root that hangs holds up the heartbeats of the others, too.
+      if (this.volume.roots) await this.beatInHistory(this.volume.roots).catch(ignoreRefusal);
       return true;
     } catch (error) {
       const code = codeOf(error);

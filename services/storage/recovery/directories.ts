@@ -1,5 +1,6 @@
 import { isRefusal } from "../../errors/index.js";
 import { formatAllows } from "../../old-formats/capabilities.js";
+import { inHistory } from "../../volume/history-root.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
 import { TOP_DIRECTORIES } from "../protocol/names.js";
@@ -20,6 +21,7 @@ export async function missingDirectories(volume: Volume, format: Format): Promis
     missing.push(successor && isDue ? successor : name);
   }
   if ((await isThere("history")) && !(await isThere("history/packs"))) missing.push("history/packs");
+  if (volume.roots && !(await isThere(inHistory(volume, "fenced")))) missing.push(inHistory(volume, "fenced"));
   return missing;
 }
 

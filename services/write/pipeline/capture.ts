@@ -29,7 +29,12 @@ export async function capture(
       const object = await store.put(operation, `${part}x${read}`, live);
       await using kept = await store.open(object);
       const { sizeBytes } = await kept.stat();
-      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]);
+      const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, paths)]).catch(
+        async (error: unknown) => {
+          await store.remove(object);
+          throw error;
+        },
+      );
       return { sha256, sizeBytes, body: { object, ...sums } };
     },
     discard: ({ body }) => ("object" in body ? store.remove(body.object) : undefined),
@@ -38,7 +43,8 @@ export async function capture(
 
 /**
  * Keeps a file that a delete on a full volume removes: it becomes the object itself, since no copy fits (I4, I20).
- * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write.
+ * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write,
+ * and with a history root.
  */
 async function adopt(
   volume: Volume,
@@ -49,7 +55,7 @@ async function adopt(
 ): Promise<Outside | undefined> {
   const { sizeBytes, mtimeNs } = before;
   const metadata = metadataOf(before, await volume.extended(live));
-  const object = await unless(["EPERM"], store.adopt(operation, `${part}x0`, live));
+  const object = await unless(["EPERM", "EXDEV"], store.adopt(operation, `${part}x0`, live));
   if (!object) return undefined;
   try {
     await using kept = await store.open(object);

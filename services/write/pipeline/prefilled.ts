@@ -2,8 +2,8 @@ import { type Content, sameBytes } from "../../model/content.js";
 import { hasOnlyModeAndOwner, sameOwner } from "../../model/file-metadata.js";
 import { laneCounts } from "../../storage/protocol/lane/counts.js";
 import type { Prefill } from "../../storage/protocol/lane/jobs.js";
+import { volumeUser } from "../../volume/user.js";
 import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
-import { own } from "./rights.js";
 
 /** Whether the file with `stat`, which was filled with `prefill`, holds `bytes` with the attributes `wanted`. */
 const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wanted: Attributes): boolean =>
@@ -46,6 +46,6 @@ export class Prefilled {
     if (!this.prefill) return;
     laneCounts.wrongPrefills += 1;
     await this.handle.truncate(0);
-    await this.handle.setAttributes({ mode: 0o600, owner: own(), mtimeNs: this.prefill.mtimeNs });
+    await this.handle.setAttributes({ mode: 0o600, owner: volumeUser(), mtimeNs: this.prefill.mtimeNs });
   }
 }

@@ -13,6 +13,7 @@ import {
 import type { Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
 import { isLabel, isPrivilege, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
+import { volumeUser } from "../../volume/user.js";
 import { type Attributes, type FileOwner, ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
 
 /** The attributes that a new file is to get. */
@@ -50,9 +51,6 @@ export interface NewDirectory {
   /** Those that the directory has now, if it exists and is changed in place. */
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }
-
-/** The user and the group that the service runs as. */
-export const own = (): FileOwner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
 
 /**
  * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
@@ -110,7 +108,7 @@ export class FilePermissions {
   private async inheritedBy(path: FilePath, mode: number | undefined, inheritsNothing: boolean) {
     if (inheritsNothing) return { owner: undefined, ...permissionsIn({ defaultAcl: NO_ACL }, "file", mode) };
     const parent = await this.inheritedAt(path);
-    const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
+    const owner = parent.setgid ? { ...volumeUser(), gid: parent.owner.gid } : undefined;
     return { owner, ...permissionsIn(parent, "file", mode) };
   }
 
@@ -121,7 +119,12 @@ export class FilePermissions {
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
     const made = permissionsIn({ defaultAcl }, "directory", mode);
-    const rights = { owner: setgid ? { ...own(), gid: owner.gid } : own(), setgid, acl: made.acl, defaultAcl };
+    const rights = {
+      owner: setgid ? { ...volumeUser(), gid: owner.gid } : volumeUser(),
+      setgid,
+      acl: made.acl,
+      defaultAcl,
+    };
     const systemXattrs = this.volume.assignsXattrs ? undefined : NO_XATTRS;
     const xattrs = intent.xattrs && { xattrs: intent.xattrs.set };
     return { mode: made.mode, rights: { ...rights, systemXattrs, ...xattrs } };

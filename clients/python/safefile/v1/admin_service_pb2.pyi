@@ -232,7 +232,7 @@ class RedisReport(_message.Message):
     def __init__(self, address: _Optional[str] = ..., role: _Optional[str] = ..., reachable: _Optional[bool] = ..., voting: _Optional[bool] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class VolumeReport(_message.Message):
-    __slots__ = ("volume", "volume_id", "format_version", "file_system", "reachable", "read_only", "bytes_total", "bytes_free", "paths", "revisions", "store_bytes", "logical_bytes", "count_time", "latency")
+    __slots__ = ("volume", "volume_id", "format_version", "file_system", "reachable", "read_only", "bytes_total", "bytes_free", "paths", "revisions", "store_bytes", "logical_bytes", "count_time", "latency", "history_bytes_total", "history_bytes_free")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     VOLUME_ID_FIELD_NUMBER: _ClassVar[int]
     FORMAT_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -247,6 +247,8 @@ class VolumeReport(_message.Message):
     LOGICAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     COUNT_TIME_FIELD_NUMBER: _ClassVar[int]
     LATENCY_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_BYTES_TOTAL_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_BYTES_FREE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     volume_id: str
     format_version: int
@@ -261,7 +263,9 @@ class VolumeReport(_message.Message):
     logical_bytes: int
     count_time: _timestamp_pb2.Timestamp
     latency: _duration_pb2.Duration
-    def __init__(self, volume: _Optional[str] = ..., volume_id: _Optional[str] = ..., format_version: _Optional[int] = ..., file_system: _Optional[str] = ..., reachable: _Optional[bool] = ..., read_only: _Optional[bool] = ..., bytes_total: _Optional[int] = ..., bytes_free: _Optional[int] = ..., paths: _Optional[int] = ..., revisions: _Optional[int] = ..., store_bytes: _Optional[int] = ..., logical_bytes: _Optional[int] = ..., count_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    history_bytes_total: int
+    history_bytes_free: int
+    def __init__(self, volume: _Optional[str] = ..., volume_id: _Optional[str] = ..., format_version: _Optional[int] = ..., file_system: _Optional[str] = ..., reachable: _Optional[bool] = ..., read_only: _Optional[bool] = ..., bytes_total: _Optional[int] = ..., bytes_free: _Optional[int] = ..., paths: _Optional[int] = ..., revisions: _Optional[int] = ..., store_bytes: _Optional[int] = ..., logical_bytes: _Optional[int] = ..., count_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., history_bytes_total: _Optional[int] = ..., history_bytes_free: _Optional[int] = ...) -> None: ...
 
 class Outage(_message.Message):
     __slots__ = ("kind", "address", "message", "incarnation", "last_seen_time", "replicas")
