@@ -11,7 +11,11 @@ const FOREIGN: readonly (readonly [form: RegExp, why: string])[] = [
     /^(syntax: |(glob|rootglob|regexp|path|re|sh|fm|pp|pf):)/,
     "is written for Mercurial or Borg: write a pattern of .gitignore",
   ],
-  [/^\(\?[id]\)/, "is written for Syncthing: leave out the prefix"],
+  [
+    /^(\(\?d\))?\(\?i\)/,
+    "is written for Syncthing: leave out the prefix, and write each letter in both cases, as in *.[Ll][Oo][Gg]",
+  ],
+  [/^\(\?d\)/, "is written for Syncthing: leave out the prefix"],
   [/^\^|\\\.\w+\$$/, "seems to be a regular expression: write a pattern of .gitignore"],
   [/(?<!\\)\{[^{}]*,[^{}]*\}/, "has braces, which are plain characters here: write one line for each choice"],
   [/[\w:*]\\(\w|$)/, "has a backslash, which separates no directories: write /"],
