@@ -9,6 +9,7 @@ const HEADER_BYTES = 4;
 const ENTRY_BYTES = 8;
 const USER_OBJ = 0x01;
 const GROUP_OBJ = 0x04;
+const GROUP = 0x08;
 const MASK = 0x10;
 const OTHER = 0x20;
 
@@ -52,6 +53,15 @@ const entriesOf = (bytes: Buffer): number[] =>
 /** The access ACL after chmod(2) with `mode`. */
 export const withMode = (acl: Uint8Array, mode: number): Uint8Array =>
   changed(acl, (_, shift) => (mode >> shift) & 0o7);
+
+/** The access ACL in which the owning group has no right that others, or a named group, lack. */
+export function withNarrowGroup(acl: Uint8Array): Uint8Array {
+  const bytes = Buffer.from(acl);
+  const tagged = (...tags: number[]) => entriesOf(bytes).filter((at) => tags.includes(bytes.readUInt16LE(at)));
+  const common = tagged(GROUP_OBJ, GROUP, OTHER).reduce((bits, at) => bits & bytes.readUInt16LE(at + 2), 0o7);
+  for (const at of tagged(GROUP_OBJ)) bytes.writeUInt16LE(common, at + 2);
+  return new Uint8Array(bytes);
+}
 
 /** Permission bits and the access ACL that agrees with them. */
 export interface Permissions {

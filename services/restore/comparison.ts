@@ -11,10 +11,12 @@ import {
   withoutPrivileges,
 } from "../model/file-metadata.js";
 import { hasContent, sameTarget } from "../model/link.js";
+import { modeWithoutGroup, withoutGroup } from "../model/lost-group.js";
 import type { FilePath } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { SourceRevision } from "../past/held.js";
 import { digestOf } from "../storage/objects/store.js";
+import { isGroupLost } from "../volume/capabilities.js";
 import { volumeUser } from "../volume/user.js";
 import { checkExpectedLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
@@ -161,11 +163,13 @@ export class Comparison {
   private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean | "unowned"> {
     const { sha256, mtimeNs = live.mtimeNs } = source;
     const { keepTimes, archive } = this.job.request;
-    if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256) || source.mode !== live.mode) return false;
+    if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256)) return false;
+    const hasMode = source.mode === live.mode;
+    if (!hasMode && (archive || live.externallyChanged || modeWithoutGroup(source.mode) !== live.mode)) return false;
     if (source.type !== live.type) return false;
     if (keepTimes && !sameTime(mtimeNs, live.mtimeNs)) return false;
     if (archive) return await this.hasEntryAttributes(source, live);
-    if (source.path === live.path && source.revision === live.revision) return true;
+    if (source.path === live.path && source.revision === live.revision) return hasMode;
     const { content: then } = await this.intents.revision(source.path, source.revision, source.operation);
     const { content: now } = await this.intents.revision(live.path as FilePath, live.revision, live.operation);
     if (!then || !now) return false;
@@ -173,7 +177,8 @@ export class Comparison {
     // Privileges come back only at the file's own path, and only for its own user and group.
     const restored = source.path === live.path ? allowedForOwner(then, now.owner) : withoutPrivileges(then);
     const has = (wanted: FileMetadata) => sameMetadata(found, wanted, "owner") && !lacksAttributes(found, wanted);
-    if (!has(then) && !has(restored)) return false;
+    if (isGroupLost(then.owner, now.owner) && has(withoutGroup(restored))) return "unowned";
+    if (!hasMode || (!has(then) && !has(restored))) return false;
     return !isUnowned(then.owner, now.owner) || (volumeUser().uid !== 0 && "unowned");
   }
 

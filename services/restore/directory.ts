@@ -1,6 +1,8 @@
 import type { FileInfo } from "../model/file-info.js";
 import { hasDirectoryRights } from "../model/file-metadata.js";
+import { modeWithoutGroup, withoutGroup } from "../model/lost-group.js";
 import { rightsOf } from "../past/stored-rights.js";
+import { isGroupLost } from "../volume/capabilities.js";
 import { volumeUser } from "../volume/user.js";
 import type { Volume } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -13,10 +15,15 @@ export async function hasRights(
   wanted: Pick<StepChange, "mode" | "rights">,
 ): Promise<boolean> {
   const then = rightsOf(wanted.rights);
-  if (wanted.mode !== live.mode) return false;
+  const { mode } = wanted;
+  if (mode === undefined || ![mode, modeWithoutGroup(mode)].includes(live.mode)) return false;
   const now = then && (await volume.rights(live.path));
-  if (!then || !now) return true;
-  return hasDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
+  if (!then || !now) return mode === live.mode;
+  if (isGroupLost(then.owner, now.owner)) {
+    const allowed = withoutGroup({ ...then, mode, owner: now.owner, setgid: false });
+    if (allowed.mode === live.mode && hasDirectoryRights(now, allowed)) return true;
+  }
+  return mode === live.mode && hasDirectoryRights(now, volumeUser().uid === 0 ? then : { ...then, owner: now.owner });
 }
 
 /**

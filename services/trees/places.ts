@@ -1,13 +1,7 @@
 import { AlreadyExistsError } from "../errors/index.js";
 import type { PlanWriter, Seen } from "../history/claims/workplace.js";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
-import {
-  hasDirectoryRights,
-  lacksAttributes,
-  modeUnder,
-  recordsAllOf,
-  sameDirectoryRights,
-} from "../model/file-metadata.js";
+import { hasDirectoryRights, lacksAttributes, recordsAllOf, sameDirectoryRights } from "../model/file-metadata.js";
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { NO_XATTRS } from "../model/xattrs.js";
@@ -135,10 +129,10 @@ export class Places {
     if (parent.rights.setgid || !hasDirectoryRights(plainRights(), rights)) {
       // The kernel would hand a default ACL on to files that bring their own rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
-      const got = await volume.setRights(name, mode | OWN_BITS, first);
+      const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
       if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
       if (lacksAttributes(got, first)) this.stripped.add(path);
-      mode = modeUnder(mode, rights.acl, got.acl);
+      mode &= bits;
       rights = { ...got, acl: withMode(got.acl, mode), defaultAcl: rights.defaultAcl };
     }
     if ((mode & OWN_BITS) !== OWN_BITS || hasEntries(rights.defaultAcl)) this.late.push([path, mode, rights]);

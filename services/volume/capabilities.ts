@@ -13,4 +13,8 @@ export const hasCapability = (name: keyof typeof BITS): boolean =>
 export const keepsSetgid = ({ mode, gid }: { mode: number; gid: number }): boolean =>
   !(mode & 0o2000) || hasCapability("FSETID") || groups().includes(gid);
 
+/** Whether an entry lacks the group `wanted`, and this process cannot give it that. */
+export const isGroupLost = (wanted: { gid: number }, found: { gid: number }): boolean =>
+  wanted.gid !== found.gid && volumeUser().uid !== 0 && !groups().includes(wanted.gid);
+
 const groups = (): number[] => (mappedUser() ? [volumeUser().gid] : (process.getgroups?.() ?? []));

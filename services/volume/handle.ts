@@ -1,6 +1,7 @@
 import { constants } from "node:fs";
 import { allOf } from "../model/each.js";
 import { allowedForOwner, hasExtendedAttributes } from "../model/file-metadata.js";
+import { withoutGroup } from "../model/lost-group.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
@@ -74,7 +75,8 @@ export class PosixHandle implements Handle {
     return done;
   }
 
-  async setAttributes(attributes: Attributes): Promise<void> {
+  async setAttributes(wanted: Attributes): Promise<void> {
+    const attributes = wanted.isGroupBound ? await this.setGroup(wanted) : wanted;
     const { owner } = attributes;
     const mode = await this.setEarly(attributes);
     // None depends on another, so they travel together. All have ended when this ends, also after an error: the caller
@@ -86,6 +88,14 @@ export class PosixHandle implements Handle {
       this.calls.futimens(this.fd, attributes.mtimeNs),
     ]);
     await this.setLate(attributes, mode);
+  }
+
+  /** Returns the attributes for the group that the file has then. */
+  private async setGroup(wanted: Attributes): Promise<Attributes> {
+    if (!wanted.owner) return wanted;
+    const { gid } = wanted.owner;
+    await give(this.fd, { uid: -1, gid });
+    return (await this.stat()).owner.gid === gid ? wanted : withoutGroup(wanted);
   }
 
   /** Returns the mode to set. */
@@ -107,7 +117,8 @@ export class PosixHandle implements Handle {
     return true;
   }
 
-  async fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected> {
+  async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {
+    const attributes = wanted.isGroupBound ? await this.setGroup(wanted) : wanted;
     const mode = await this.setEarly(attributes);
     const { owner, mtimeNs, isNow } = attributes;
     const filled = await this.writing(this.calls.fill(this.fd, { bytes, owner, mode, mtimeNs, isNow }));

@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
 import { allOf } from "../model/each.js";
 import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/file-metadata.js";
+import { withoutGroup } from "../model/lost-group.js";
 import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/xattrs.js";
 import { keepsSetgid } from "./capabilities.js";
 import { trueMode } from "./lifted-mode.js";
@@ -82,8 +83,11 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
   const before = await readRights(path);
   const fd = await pool.open(path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
+    const { gid } = rights.owner;
+    const hasGroup = before.owner.gid === gid || (await give(fd, { uid: -1, gid }));
+    const allowed = hasGroup ? { ...rights, mode } : withoutGroup({ ...rights, mode });
     const had = Object.fromEntries(earlyWritesOf(before));
-    const wanted = earlyWritesOf({ ...rights, systemXattrs: rights.systemXattrs ?? before.systemXattrs });
+    const wanted = earlyWritesOf({ ...allowed, systemXattrs: rights.systemXattrs ?? before.systemXattrs });
     const names = new Set(wanted.map(([name]) => name));
     for (const name of Object.keys(had))
       if (!names.has(name) && !isLabel(name))
@@ -93,7 +97,7 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
       wanted.filter(([name, value]) => !hasXattr(had, name, value)),
     );
     const isGiven = sameOwner(before.owner, rights.owner) || (await give(fd, rights.owner));
-    await pool.fchmod(fd, modeAfter(mode, rights.acl, refused) | (isGiven ? special : special & ~S_ISGID));
+    await pool.fchmod(fd, modeAfter(allowed.mode, allowed.acl, refused) | (isGiven ? special : special & ~S_ISGID));
     await writeXattrs(fd, late);
   } finally {
     await pool.close(fd);

@@ -81,6 +81,8 @@ export interface Attributes extends PartialMetadata {
   readonly isNow?: boolean | undefined;
   /** Throws XattrRefusedError for a `user.` attribute or an ACL that does not fit. */
   readonly demandsXattrs?: boolean | undefined;
+  /** The group's rights are only for the group of `owner`. Any other gets those of `withoutGroup`. */
+  readonly isGroupBound?: boolean | undefined;
 }
 
 export interface Stat {

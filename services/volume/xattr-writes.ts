@@ -38,7 +38,7 @@ export const lateWritesOf = ({ systemXattrs = NO_XATTRS }: PartialMetadata): Xat
 
 /** The attributes of a step of a `Filler`. Most files have few, and each field takes time on the way to its thread. */
 export const stepAttributesOf = (all: Attributes): Attributes =>
-  hasOnlyModeAndOwner(all) ? { mode: all.mode, mtimeNs: all.mtimeNs, owner: all.owner } : all;
+  hasOnlyModeAndOwner(all) && !all.isGroupBound ? { mode: all.mode, mtimeNs: all.mtimeNs, owner: all.owner } : all;
 
 /**
  * Sets what the file system and the rights of this process allow. Returns the names of the rest. Throws

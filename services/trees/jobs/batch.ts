@@ -1,6 +1,7 @@
 import { ChangedMeanwhileError } from "../../errors/index.js";
 import { allOf, batchesOf } from "../../model/each.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
+import { modeWithoutGroup } from "../../model/lost-group.js";
 import type { FilePath } from "../../model/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
@@ -105,8 +106,11 @@ export class Batch {
   }
 
   /** Gives a directory that was left open the mode of its source. */
-  private async close(path: FilePath, mode: number): Promise<void> {
-    if ((mode & OWN_BITS) === OWN_BITS || (await peekAnew(this.volume, path))?.mode !== (mode | OWN_BITS)) return;
+  private async close(path: FilePath, wanted: number): Promise<void> {
+    if ((wanted & OWN_BITS) === OWN_BITS) return;
+    const found = await peekAnew(this.volume, path);
+    const mode = [wanted, modeWithoutGroup(wanted)].find((each) => found?.mode === (each | OWN_BITS));
+    if (mode === undefined) return;
     this.push({ path, kind: "MAKE_DIRECTORY", source: undefined, mode, precondition: ANYTHING });
   }
 }

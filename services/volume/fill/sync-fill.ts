@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
 import { allowedForOwner } from "../../model/file-metadata.js";
+import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import { baseNameOf } from "../../model/path.js";
 import { hasSystemXattr, NO_XATTRS } from "../../model/xattrs.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
@@ -114,7 +115,8 @@ class SyncFill {
   private staged(fd: number, step: StageStep & { is: "file" | "copy" }, live: SyncLiveTree): PackedMade {
     if (step.is === "file") write(fd, step.bytes, 0);
     else live.withFile(step.of, (from) => copy(from, fd, step.sizeBytes));
-    const stat = this.finish(fd, step.path, step.attributes as Attributes);
+    const wanted = step.attributes as Attributes;
+    const stat = this.finish(fd, step.path, wanted.isGroupBound ? setGroup(fd, wanted) : wanted);
     const [problem] = this.filled.problems.splice(0);
     if (problem) throw new Error(problem.why);
     const bytes = readScratchSync(fd, stat.sizeBytes);
@@ -194,7 +196,8 @@ class SyncFill {
 
   private rights(at: number, name: string, { path, mode, rights, mtimeNs }: FillStep & { is: "rights" }): void {
     withOpen(call("openat", at, name, READ_DIRECTORY, 0), (fd) => {
-      const bits = modeAfter(mode, rights.acl, this.setAll(fd, path, earlyWritesOf(rights)));
+      const allowed = setGroup(fd, { ...rights, mode });
+      const bits = modeAfter(allowed.mode, allowed.acl, this.setAll(fd, path, earlyWritesOf(allowed)));
       if (mtimeNs !== undefined) call("futimens", fd, timesOf(mtimeNs));
       // With another group, the setgid bit would hand on the wrong one.
       const hasGroup = this.give(fd, "", rights.owner);
@@ -232,7 +235,7 @@ class SyncFill {
       withOpen(opened, (fd) => {
         if (offset === 0 && at === this.root) removeAcl(fd, ACCESS_ACL_XATTR);
         write(fd, bytes, offset);
-        if (attributes) this.finish(fd, path, attributes);
+        if (attributes) this.finish(fd, path, setGroup(fd, attributes));
       });
     } catch (error) {
       tryCall("unlinkat", at, name, 0);
@@ -285,6 +288,15 @@ class SyncFill {
     this.filled.unowned += 1;
     return gives(SAME_OWNER);
   }
+}
+
+/** Sets the group first where the rights depend on it. Returns those for the group that the entry has then. */
+function setGroup<Of extends Pick<Attributes, "mode" | "acl" | "owner">>(fd: number, wanted: Of): Of {
+  if (!wanted.owner || !favoursGroup(wanted)) return wanted;
+  const { gid } = wanted.owner;
+  if (fs.fstatSync(fd).gid === gid) return wanted;
+  unlessCode(NOT_GIVEN, () => fs.fchownSync(fd, -1, gid));
+  return fs.fstatSync(fd).gid === gid ? wanted : withoutGroup(wanted);
 }
 
 /** No other user can enter the directories yet, so most files can have their mode at once. Extended attributes need the right to write. */

@@ -1,7 +1,7 @@
 import { ChecksumMismatchError, RevisionCorruptError } from "../../errors/index.js";
 import { type Content, sameBytes, unsteadyIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
-import { lacksAttributes, modeUnder } from "../../model/file-metadata.js";
+import { lacksAttributes } from "../../model/file-metadata.js";
 import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf } from "../../storage/protocol/names.js";
@@ -119,8 +119,12 @@ export class Execute {
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     const owner = intent.owner ?? rights.owner;
-    const given = await this.volume.setRights(name, mode, { ...rights, owner });
-    const made = { mode: modeUnder(mode, rights.acl, given.acl), before, isUnowned: isUnowned(owner, given.owner) };
+    // A directory that stays keeps its group, also one that the service could not give.
+    const hasGroup = before?.rights.owner.gid === owner.gid;
+    const isGroupBound = !hasGroup && (intent.rights ?? intent.like) !== undefined;
+    const got = await this.rights.setOnStaged(name, mode, { ...rights, owner }, isGroupBound);
+    const given = hasGroup ? { ...got.rights, owner: { ...got.rights.owner, gid: owner.gid } } : got.rights;
+    const made = { mode: got.mode, before, isUnowned: isUnowned(owner, given.owner) };
     // A directory that stays keeps the system attributes that the service may not set.
     if (before) return { ...made, rights: { ...given, systemXattrs: rights.systemXattrs } };
     return { ...made, rights: given, isStripped: lacksAttributes(given, rights) };
@@ -202,7 +206,7 @@ export class Execute {
     const made = { inode: stats.inode, mtimeNs: stats.mtimeNs, isUnowned: isUnowned(wanted.owner, stats.owner) };
     const staged = { base, live, handle, content, prefixes, inspected, isStripped, ...made };
     if (!hardLink?.of) return staged;
-    return await stageHardLink(this.volume, locked, part, staged, { of: hardLink.of, owner: wanted.owner });
+    return await stageHardLink(this.volume, locked, part, staged, { of: hardLink.of, wanted });
   }
 
   private mtimeOf({ intent, mtimeNs }: PathBase, bases: readonly PathBase[], timeMs: number): bigint {

@@ -10,6 +10,7 @@ const isRight = (prefill: Prefill, { stat }: Inspected, bytes: Uint8Array, wante
   prefill.mode === wanted.mode &&
   prefill.mtimeNs === wanted.mtimeNs &&
   (sameOwner(prefill.owner, wanted.owner) || sameOwner(stat.owner, wanted.owner)) &&
+  (!wanted.isGroupBound || stat.owner.gid === wanted.owner?.gid) &&
   hasOnlyModeAndOwner(wanted) &&
   (prefill.bytes === bytes || sameBytes(prefill.bytes, bytes));
 

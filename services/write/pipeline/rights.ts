@@ -7,17 +7,26 @@ import {
   isWhollyRecorded,
   type LiveAttributes,
   lacksAttributes,
+  modeUnder,
   sameOwner,
   withoutPrivileges,
 } from "../../model/file-metadata.js";
+import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import type { Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
-import { isLabel, isPrivilege, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
+import { isLabel, isPrivilege, NFS4_ACL, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
 import { volumeUser } from "../../volume/user.js";
-import { type Attributes, type FileOwner, ignoreNotPlain, unless, type Volume } from "../../volume/volume.js";
+import {
+  type Attributes,
+  type FileOwner,
+  ignoreNotPlain,
+  type Name,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 
 /** The attributes that a new file is to get. */
-export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs"> {
+export interface FileRights extends Omit<FileMetadata, "owner">, Pick<Attributes, "demandsXattrs" | "isGroupBound"> {
   /** Undefined for the user and the group that the service runs as. */
   readonly owner: FileOwner | undefined;
   /** Its source has privileges that it must not get. */
@@ -79,7 +88,11 @@ export class FilePermissions {
         : await this.inheritedBy(intent.path, bits, inheritsNothing);
     const xattrs = { ...source?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
+    // A mode or an owner that the caller names is applied as it is. A restore only repeats the mode of its revision.
+    const isChosen = intent.owner !== undefined || (mode !== undefined && intent.source?.from !== "revision");
+    const isGroupBound = kept && !isChosen && favoursGroup(placed) && kept.owner.gid !== volumeUser().gid;
     return {
+      ...(isGroupBound && { isGroupBound }),
       mode: placed.mode,
       specialBits: kept?.specialBits ?? 0,
       owner: intent.owner ?? kept?.owner ?? placed.owner,
@@ -128,6 +141,21 @@ export class FilePermissions {
     const systemXattrs = this.volume.assignsXattrs ? undefined : NO_XATTRS;
     const xattrs = intent.xattrs && { xattrs: intent.xattrs.set };
     return { mode: made.mode, rights: { ...rights, systemXattrs, ...xattrs } };
+  }
+
+  /**
+   * `Volume.setRights` for a staged directory. Returns what it has got. `isGroupBound` is as in `Attributes`: the
+   * rights are those of another directory, or of a revision.
+   */
+  async setOnStaged(name: Name, mode: number, rights: DirectoryRights, isGroupBound: boolean): Promise<NewDirectory> {
+    const given = await this.volume.setRights(name, mode, rights);
+    const got = { mode: modeUnder(mode, rights.acl, given.acl), acl: given.acl };
+    if (!isGroupBound || given.owner.gid === rights.owner.gid || !favoursGroup(got))
+      return { mode: got.mode, rights: given };
+    const narrow = withoutGroup(got);
+    // An NFSv4 ACL would set the wider mode again.
+    const systemXattrs = given.systemXattrs && xattrsWithout(given.systemXattrs, (each) => each.startsWith(NFS4_ACL));
+    return await this.setOnStaged(name, narrow.mode, { ...given, acl: narrow.acl, systemXattrs }, false);
   }
 
   /** What an existing directory has. Throws if the service may not change that: after the commit it would be too late. */

@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/path.js";
 import { linkLeaf } from "../../storage/protocol/names.js";
 import { codeOf, type FileOwner, type Name, NotPlainError, succeeded, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
-import { isUnowned } from "./rights.js";
+import { type FileRights, isUnowned } from "./rights.js";
 import type { StagedFile } from "./staged.js";
 
 /** The other name is gone or out of reach, the file is another user's or has too many names, or a quota lies between. */
@@ -19,11 +19,11 @@ export async function stageHardLink(
   locked: LockedOperation,
   part: number,
   copy: StagedFile,
-  { of, owner }: { readonly of: FilePath; readonly owner: FileOwner | undefined },
+  { of, wanted }: { readonly of: FilePath; readonly wanted: FileRights },
 ): Promise<StagedFile> {
   const { attempt } = locked;
   const trial = volume.control(`${attempt.stagedAt}/${linkLeaf(part)}`);
-  const inspected = await linkAlike(volume, of, trial, copy, owner).catch((error: unknown) => {
+  const inspected = await linkAlike(volume, of, trial, copy, wanted).catch((error: unknown) => {
     if (!(error instanceof NotPlainError || NO_LINK.includes(codeOf(error) ?? ""))) throw error;
   });
   const name = inspected && (await attempt.vacate(part));
@@ -37,12 +37,16 @@ export async function stageHardLink(
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const handle = locked.held.use(await volume.openRead(name));
   const { inode, mtimeNs, owner: given } = inspected.stat;
-  const content = { ...copy.content, owner: given, hardLink: inode };
-  return { ...copy, handle, inspected, content, inode, mtimeNs, isUnowned: isUnowned(owner, given) };
+  const content = { ...contentFor(given, copy, wanted), owner: given, hardLink: inode };
+  return { ...copy, handle, inspected, content, inode, mtimeNs, isUnowned: isUnowned(wanted.owner, given) };
 }
 
+/** The other name may still have the group that the copy could not get, and so the rights of that group. */
+const contentFor = ({ gid }: FileOwner, { content }: StagedFile, { isGroupBound, mode, acl }: FileRights) =>
+  isGroupBound && gid !== content.owner.gid ? { ...content, mode, acl } : content;
+
 /** Gives `of` the name `trial`. Returns what reads back there, if that is like `copy`. */
-async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: StagedFile, owner: FileOwner | undefined) {
+async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: StagedFile, wanted: FileRights) {
   const { content } = copy;
   await volume.refresh(of);
   await using live = await volume.locate(of);
@@ -54,7 +58,7 @@ async function linkAlike(volume: Volume, of: FilePath, trial: Name, copy: Staged
   const isAlike =
     stat.sizeBytes === content.sizeBytes &&
     sameBytes(sha256, content.sha256) &&
-    !(isUnowned(content.owner, stat.owner) && isUnowned(owner ?? content.owner, stat.owner)) &&
-    sameMetadata(content, metadataOf(stat, await volume.extended(trial)), "owner");
+    !(isUnowned(content.owner, stat.owner) && isUnowned(wanted.owner ?? content.owner, stat.owner)) &&
+    sameMetadata(contentFor(stat.owner, copy, wanted), metadataOf(stat, await volume.extended(trial)), "owner");
   return isAlike ? inspected : undefined;
 }

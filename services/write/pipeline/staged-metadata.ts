@@ -7,6 +7,7 @@ import {
   metadataOf,
   modeUnder,
 } from "../../model/file-metadata.js";
+import { withoutGroup } from "../../model/lost-group.js";
 import { type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { FileRights } from "./rights.js";
 
@@ -18,8 +19,9 @@ export async function stagedMetadataOf(
   volume: Volume,
   name: Name,
   stat: Stat,
-  wanted: FileRights,
+  rights: FileRights,
 ): Promise<{ metadata: FileMetadata; isStripped: boolean }> {
+  const wanted = rights.isGroupBound && stat.owner.gid !== rights.owner?.gid ? withoutGroup(rights) : rights;
   const isRead = volume.assignsXattrs || hasExtendedAttributes(wanted);
   // The mode may keep the service from reading `user.` attributes.
   const found = (isRead && (await unless(["EACCES"], volume.extended(name)))) || wanted;

@@ -48,6 +48,8 @@ test("the manual's drill works as it is written", async (t) => {
   if (process.geteuid?.() !== 0) return;
   // Without the right to give files away or to pass over modes, as an ordinary user is.
   fs.chownSync(`${volume}/closed/precious`, NOBODY, NOBODY);
+  // The group that it gets instead must not be able to read it.
+  fs.chmodSync(`${volume}/closed/precious`, 0o440);
   fs.chmodSync(`${volume}/closed`, 0o500);
   execFileSync("sh", ["-ec", "safefile capture; safefile mirror wait"], { env, stdio: "pipe" });
   const words = [
