@@ -24,7 +24,8 @@ export class Asset {
     private readonly bytes: Buffer,
   ) {
     this.etag = `W/"${hash("sha256", bytes, "base64url")}"`;
-    this.gzipped = gzipSync(bytes);
+    // A lower `memLevel` makes shorter blocks, which suits a script that alternates between code and base64.
+    this.gzipped = gzipSync(bytes, { level: 9, memLevel: 6 });
   }
 
   send({ headers }: IncomingMessage, response: ServerResponse): void {
