@@ -25,7 +25,7 @@ const TOP = [
 
 /** Pairs of a directory and its own names. Listings of these directories leave all other names out. */
 const FILTERED = [
-  [`batons/${SHARD}/${HASH}`, `${BATON}|blank\\.${OPERATION}\\.\\d+`],
+  [`batons/${SHARD}/${HASH}`, `${BATON}|blank\\.[0-9A-Zr.]+`],
   ["incarnations|members|closed|journal|checkpoints|staging", ID],
   ["births", `(${OPERATION}(\\.\\d+)?|lost)\\.${HASH}`],
   ["batons|objects", SHARD],
