@@ -194,7 +194,7 @@ test("I19: a lender outlasts the absence of the pack that borrows from it, and r
   const borrower = edits.live.get("log")!;
   await core.history.compact();
   const { name } = (await core.history.manifests.current()).manifest.packs.find(({ hasLoans }) => hasLoans)!;
-  for (const text of ["four", "five"]) await edits.write("log", Buffer.from(text));
+  for (const text of ["four", "five", "six"]) await edits.write("log", Buffer.from(text));
   await core.history.pin(at("log"), 3, true);
   await core.history.setPolicies(() => [policy({ last: 2 })]);
   await core.history.compact();
@@ -202,10 +202,11 @@ test("I19: a lender outlasts the absence of the pack that borrows from it, and r
   const backup = readFileSync(file);
   rmSync(file);
   const other = await world.core();
+  // Any older content may be a delta base of that pack, so only "four" goes.
   assert.equal((await prune(other)).revisionsRemoved, 1);
   writeFileSync(file, backup);
   assert(borrower.equals(await readOf(other, await contentOf(other, "log", 3))));
-  assert.equal((await prune(other)).revisionsRemoved, 1);
+  assert.equal((await prune(other)).revisionsRemoved, 2);
   assert(borrower.equals(await readOf(other, await contentOf(other, "log", 3))));
 });
 
