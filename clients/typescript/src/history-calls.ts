@@ -247,7 +247,7 @@ export abstract class HistoryCalls {
 
   /** Starts a restore of a file or a tree. Returns its id at once; `watchRestore` follows it. */
   startRestore(path: string, options: RestoreOptions): Promise<v1.StartRestoreResponse> {
-    return this.#start(path, pointOf(options.asOf), options);
+    return this.#start(path, pointOf(options?.asOf), options);
   }
 
   /**

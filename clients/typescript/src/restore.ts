@@ -14,6 +14,7 @@ import {
   type WatchRestoreResponse,
 } from "./gen/safefile/v1/recovery_service_pb.js";
 import type { AsOf } from "./point.js";
+import { checkAsOf } from "./point.js";
 import { checkDryRun, guard } from "./refusal.js";
 
 const POLICIES = {
@@ -81,12 +82,14 @@ export type UndoOptions = CallOptions &
 
 export type Point = MessageInitShape<typeof StartRestoreRequestSchema>["point"];
 
-export const pointOf = (asOf: RestoreOptions["asOf"]) =>
-  asOf instanceof Date
+export function pointOf(asOf: RestoreOptions["asOf"]) {
+  checkAsOf(asOf);
+  return asOf instanceof Date
     ? { case: "asOfTime" as const, value: timestampFromDate(asOf) }
     : "snapshot" in asOf
       ? { case: "asOfSnapshot" as const, value: asOf.snapshot }
       : { case: "asOfOperation" as const, value: asOf.operation };
+}
 
 /** A misspelled policy must not become "always". */
 export function policyOf(overwrite: keyof typeof POLICIES = "always"): OverwritePolicy {
