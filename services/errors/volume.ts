@@ -153,6 +153,12 @@ const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation 
   },
 };
 
+/** Names the history root in place of the volume, if `error` or one of its causes has come from there. */
+export function blamed(sentence: string, error: unknown): string {
+  if (!(error instanceof Error)) return sentence;
+  return "isOfHistoryRoot" in error ? sentence.replace("volume", "history root") : blamed(sentence, error.cause);
+}
+
 /** One sentence on what an errno says of the file or the volume; undefined for a code that is no errno. */
 export function errnoProblem(code: string): string | undefined {
   const meaning = meaningOf(code);
@@ -171,6 +177,7 @@ export function errnoError(code: string, cause: unknown): SafeOperationError | u
   const problem = `${path ? what.replace("the file", () => JSON.stringify(path)) : what} (${errno}).`;
   if (refusal)
     return new VolumeRefusalError(...refusal, `${problem} Nothing was changed; ${advice}.`, errno, cause, path);
-  if (meaning === "full" || meaning === "quota") return new VolumeFullError(cause, problem, { errno }, advice);
+  if (meaning === "full" || meaning === "quota")
+    return new VolumeFullError(cause, blamed(problem, cause), { errno }, advice);
   return new VolumeUnavailableError(cause, problem, { errno }, advice);
 }

@@ -3,6 +3,7 @@ import { constants } from "node:fs";
 import { access, realpath, stat } from "node:fs/promises";
 import path from "node:path";
 import type { OnDurabilityError } from "./handle.js";
+import { markHistoryErrors } from "./history-errors.js";
 import type { VolumeKind } from "./kind.js";
 import { O_PATH } from "./native.js";
 import { pool, statfs } from "./pool.js";
@@ -18,7 +19,9 @@ export interface RootSettings {
 }
 
 const PROBLEMS: Readonly<Record<string, string>> = {
-  ENOENT: "does not exist. Mount it, or create the directory",
+  ENOENT:
+    "does not exist. Mount it, or correct the path. " +
+    "Create it only for a new volume, a move of the history, or a rebuild from a mirror",
   ENOTDIR: "is not a directory",
   EACCES: "may not be read by the user that runs this process. Make that user its owner",
 };
@@ -34,6 +37,7 @@ export async function openRoots(
   try {
     tree = await PosixVolume.open(volumeRoot, volumeKind, onDurabilityError);
     const isOneFileSystem = (await stat(volumeRoot)).dev === (await stat(historyRoot)).dev;
+    if (!isOneFileSystem) markHistoryErrors(tree, history);
     return joinRoots({ tree, history, historyPath: path.resolve(historyRoot), isOneFileSystem });
   } catch (error) {
     await Promise.allSettled([history.close(), tree?.close()]);

@@ -77,7 +77,8 @@ for (const full of ["tree", "history"] as const)
       for (const bytes of contents) await first.client.write("a", bytes);
       await first.client.write("b", contents[0]!);
       disks[full].fill("blocks");
-      await assert.rejects(first.client.write("a", randomBytes(900_000)), { reason: "VOLUME_FULL" });
+      const message = full === "tree" ? /The volume / : /The history root /;
+      await assert.rejects(first.client.write("a", randomBytes(900_000)), { reason: "VOLUME_FULL", message });
       assert(fs.readFileSync(`${roots.volume}/a`).equals(contents.at(-1)!));
       await first.replica.kill();
       const { client, run } = await start();

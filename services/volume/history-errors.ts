@@ -1,0 +1,36 @@
+/** Marks the errors of a history root on a disk of its own, so that a message can say which disk is full. */
+import type { Handle, Volume } from "./volume.js";
+
+/** Rethrows `error`, marked for `blamed`. */
+function ofHistoryRoot(error: unknown): never {
+  throw error instanceof Error ? Object.assign(error, { isOfHistoryRoot: true }) : error;
+}
+
+function mark<Call extends string>(
+  target: Record<NoInfer<Call>, (...values: never[]) => Promise<unknown>>,
+  calls: Call[],
+): void {
+  for (const call of calls) {
+    const plain = target[call].bind(target);
+    target[call] = (...values) => plain(...values).catch(ofHistoryRoot);
+  }
+}
+
+function marked(handle: Handle): Handle {
+  mark(handle, ["write", "writeAll", "copyFrom", "fill"]);
+  return handle;
+}
+
+/** Changes the calls that take space in `history`. */
+export function markHistoryErrors(tree: Volume, history: Volume): void {
+  mark(history, ["createWith", "makeDirectory", "rename", "link"]);
+  for (const call of ["create", "openWrite"] as const) {
+    const open: Volume["create"] = history[call].bind(history);
+    history[call] = (...values: Parameters<typeof open>) => open(...values).then(marked, ofHistoryRoot);
+  }
+  for (const root of [tree, history]) {
+    const copy = root.copyDurably.bind(root);
+    root.copyDurably = (source, target, targetRoot = root) =>
+      copy(source, target, targetRoot).catch(targetRoot === history ? ofHistoryRoot : undefined);
+  }
+}
