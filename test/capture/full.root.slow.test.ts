@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { IncidentKind } from "@safefile/client";
@@ -44,4 +44,35 @@ test("a capture warns of too little room, and stops while writers still have som
   for (let number = 0; number < files / 2; number++) rmSync(fileAt(number));
   await until(async () => (await incident())?.resolveTime !== undefined);
   assert.equal((await run("status", "--check")).code, 0);
+});
+
+test("large and sparse files need only their data, and a capture that fails tells its counts and its alarm", {
+  skip: whyNoDisk("ext4"),
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const disk = SmallDisk.make(cleanup, "ext4", { mkfs: ["-N", "1500"] });
+  const redis = await startRedis({ cleanup });
+  const { address } = await startReplica({ cleanup, volume: disk.live, redis: [redis.url] });
+  const capture = async (expected: number): Promise<string> => {
+    const { code, stdout, stderr } = await safefile(["capture", "tree"], { address });
+    assert.equal(code, expected, stdout + stderr);
+    return stdout + stderr;
+  };
+  const tree = path.join(disk.live, "tree");
+  const writeSmall = (): void => {
+    for (let number = 0; number < 120; number++) writeFileSync(`${tree}/${number}`, randomBytes(1024));
+  };
+  mkdirSync(tree);
+  writeSmall();
+  const { bavail, bsize } = statfsSync(tree);
+  writeFileSync(`${tree}/large`, randomBytes(Math.floor(0.6 * bavail) * bsize));
+  assert.match(await capture(1), /captured part of tree: 12\d new/);
+  truncateSync(`${tree}/large`, FILE_BYTES);
+  truncateSync(`${tree}/large`, 400 * FILE_BYTES);
+  writeFileSync(`${disk.live}/ballast`, randomBytes(40 * FILE_BYTES));
+  await capture(0);
+  writeSmall();
+  await capture(0);
+  disk.fill("inodes");
+  assert.match(await capture(1), /ALARM: .*rewritten 120/);
 });

@@ -1,5 +1,5 @@
 import { type Incident, type Snapshot, type SnapshotProgress, SnapshotRole } from "@safefile/client";
-import { noteAlarms, openAlarms } from "./capture/open-alarms.js";
+import { noteAlarms, notingAlarms, openAlarms } from "./capture/open-alarms.js";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -47,7 +47,8 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
   const { snapshot, progress, leftOut, replayed, unsteadyPaths, limitedByOlderReplica, warnings } =
     await client.snapshots
       .create(volumePath(typed), name, { ...options, onProgress, signal })
-      .finally(() => bar?.stop());
+      .finally(() => bar?.stop())
+      .catch(notingAlarms(context, volumePath(typed)));
   noteStored(context, snapshot.exclude, exclude);
   const [entriesSeen, entriesRecorded] = [Number(progress?.entriesSeen ?? 0), Number(progress?.entriesRecorded ?? 0)];
   const bytesRecorded = Number(progress?.bytesRecorded ?? 0);

@@ -7,7 +7,7 @@ import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../m
 import { isFinished } from "../../storage/protocol/baton.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { inHistory } from "../../volume/history-root.js";
-import { appendWithHoles } from "../../volume/holes.js";
+import { appendWithHoles, dataIn } from "../../volume/holes.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
 import { readSteadily } from "../../volume/scan/steady-read.js";
@@ -15,6 +15,7 @@ import type { Name } from "../../volume/volume.js";
 import { inlineBytesOf } from "../../write/pipeline/backup.js";
 import type { LockedOperation } from "../../write/pipeline/locked-operation.js";
 import type { Plan } from "../../write/pipeline/plan.js";
+import { PATH_BYTES } from "./batch.js";
 import { changeOf, contentOf, recordOf } from "./changes.js";
 import type { Comparison, Examining } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
@@ -32,10 +33,12 @@ const PARALLEL = 16;
 const LOCK_WAIT_MS = 3_000;
 /** A call at work, such as a sync, ends by itself. Behind one the wait is doubled up to this, for 13 minutes in all. */
 const LOCK_WAIT_MS_MAX = 384_000;
-/** A capture asks for room each time that it has copied this much. */
+/** A capture asks for room again when it has copied half of what was left, or this much. */
 const ROOM_LOOK_BYTES = 32 * 1024 * 1024;
 const NO_PRECONDITION = { etag: undefined, ifRevision: undefined };
 
+const recordBytesOf = ({ looked }: Item): number =>
+  PATH_BYTES + ((looked?.is === "entry" && looked.bytes?.length) || 0);
 const firstWaitMsOf = (items: readonly Item[]): number => (items.length > 1 || items[0]?.isMinor ? 0 : LOCK_WAIT_MS);
 
 /** A file that is too large for a record, copied before any lease is taken. */
@@ -95,7 +98,8 @@ export class Journaling {
       for (const item of items) await this.copy(item, items.length, examining);
       const differing = items.filter(({ verdict }) => verdict === "differs");
       if (differing.length === 0) return [];
-      await assertRoom(volume, differing.length * examining.bytesMax, differing[0]!.path);
+      const recordBytes = differing.reduce((sum, item) => sum + recordBytesOf(item), 0);
+      await assertRoom(volume, recordBytes, differing[0]!.path);
       // A replay leaves these paths alone, so earlier changes of theirs must need none.
       await volume.syncAll();
       return await this.recordAll(differing);
@@ -120,15 +124,17 @@ export class Journaling {
     const takesUnsteady = this.comparison.isExact(examining);
     const isLarge = verdict === "differs" && looked?.is === "entry" && looked.stat.type === "file" && !looked.bytes;
     if (!isLarge && !(takesUnsteady && verdict === "left out" && looked?.is === "changing")) return;
-    const { sizeBytes = 0 } = (looked?.is === "entry" ? looked : item.walked)?.stat ?? {};
     // If this replica dies here, the end of its incarnation removes the file.
     const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
     this.copies.set(item, { name });
+    let grantedBytes = 0;
     const sink = async (bytes: Uint8Array, position: number): Promise<void> => {
       if (position === 0) await file.truncate(0);
       // A file with holes may need far less than its size.
-      if (position % ROOM_LOOK_BYTES === 0) await assertRoom(volume, Math.min(ROOM_LOOK_BYTES, sizeBytes), path);
+      const dataBytes = [...dataIn(bytes, position)].reduce((sum, [from, to]) => sum + to - from, 0);
+      grantedBytes -= dataBytes;
+      if (grantedBytes < 0) grantedBytes = Math.min(ROOM_LOOK_BYTES, (await assertRoom(volume, dataBytes, path)) / 2);
       await appendWithHoles(file, bytes, position);
     };
     const settledNs = await this.comparison.settledNs();

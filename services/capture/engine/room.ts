@@ -1,6 +1,7 @@
 /** The room that captures may use. */
 import { VolumeFullError } from "../../errors/index.js";
-import { historyOf } from "../../volume/history-root.js";
+import { blamed } from "../../errors/volume.js";
+import { historyOf, sharesSpace } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
 import { PATH_BYTES } from "./batch.js";
 
@@ -19,15 +20,21 @@ export async function freeBytesOf(volume: Volume): Promise<number> {
   return Math.max(0, Math.floor(room.freeBytes - leftBytesOf(room)));
 }
 
-export function noRoom(cause: unknown, what = "The volume is full."): VolumeFullError {
+export function noRoom(cause: unknown, what = blamed("The volume is full.", cause)): VolumeFullError {
   const message = `${what} The capture has stopped. What it has captured stays, and no live file was changed. Free some space or exclude more, then capture again.`;
   return Object.assign(new VolumeFullError(cause), { message });
 }
 
-export async function assertRoom(volume: Volume, sizeBytes: number, path: string): Promise<void> {
-  if (sizeBytes <= (await freeBytesOf(volume))) return;
+/** Returns how much a capture may use beyond `sizeBytes`. */
+export async function assertRoom(volume: Volume, sizeBytes: number, path: string): Promise<number> {
+  const freeBytes = await freeBytesOf(volume);
+  if (sizeBytes <= freeBytes) return freeBytes - sizeBytes;
+  const where = sharesSpace(volume) ? "" : " in the history root";
   const mib = Math.ceil(sizeBytes / 1024 ** 2);
-  throw noRoom(undefined, `The next ${mib} MiB, from ${path} on, would leave too little free space for writers.`);
+  throw noRoom(
+    undefined,
+    `The next ${mib} MiB, from ${path} on, would leave too little free space for writers${where}.`,
+  );
 }
 
 export interface CaptureRoom {

@@ -105,7 +105,9 @@ export class CaptureRun {
   }
 
   private commit(batch: Batch, lenders: Lenders): Promise<void> {
-    return tracedStage("capture.commit", () => this.commitBatch(batch, lenders));
+    // A batch that fails may have stored some of its files.
+    const report = () => this.request.onProgress?.(this.progress());
+    return tracedStage("capture.commit", () => this.commitBatch(batch, lenders).finally(report));
   }
 
   private async commitBatch(batch: Batch, lenders: Lenders): Promise<void> {
@@ -122,7 +124,6 @@ export class CaptureRun {
     batch.leftOut.forEach(this.count);
     this.counts.unchanged += batch.unchanged;
     this.position = batch.position ?? this.position;
-    await this.request.onProgress?.(this.progress());
   }
 
   private readonly count = (item: Item): void => {

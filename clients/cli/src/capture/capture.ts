@@ -4,7 +4,7 @@ import type { ExcludeFlags } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
 import { type Counts, Progress } from "../progress.js";
 import { noteStored, treeExcludes } from "../tree-excludes.js";
-import { noteAlarms } from "./open-alarms.js";
+import { noteAlarms, notingAlarms } from "./open-alarms.js";
 import { type KeepFlags, keepOf, schedule } from "./schedules.js";
 import { captureDocument, entries, resultLines, roomDocument, roomText } from "./shown.js";
 import { dryRun } from "./status.js";
@@ -32,7 +32,9 @@ export async function capture(context: CommandContext, typed: string | undefined
   const exclude = await treeExcludes(context, path, flags);
   if (flags.every !== undefined) return await schedule(context, path, flags.every, { exclude, keep });
   if (flags.dryRun) return await dryRun(context, path, exclude);
-  const { captureId, request } = await client.captures.start(path, { exclude, requestId, labels, signal });
+  const { captureId, request } = await client.captures
+    .start(path, { exclude, requestId, labels, signal })
+    .catch(notingAlarms(context, path));
   noteStored(context, request?.exclude ?? [], exclude);
   const line = `started capture ${captureId}; follow it with ${output.proposal`jobs watch ${captureId}`}`;
   await output.item({ event: "started", captureId }, flags.watch ? undefined : line);

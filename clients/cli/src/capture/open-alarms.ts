@@ -20,3 +20,11 @@ export async function noteAlarms(context: CommandContext, path: string): Promise
   for (const incident of await openAlarms(context, path))
     for (const [at, line] of alarmLines(output, incident).entries()) output.note(at === 0 ? `ALARM: ${line}` : line);
 }
+
+/** For the `catch` of a call that captures `path`. On a full volume it fails, but may have opened an alarm. */
+export const notingAlarms =
+  (context: CommandContext, path: string) =>
+  async (error: unknown): Promise<never> => {
+    if (error instanceof SafefileError && error.reason === "VOLUME_FULL") await noteAlarms(context, path);
+    throw error;
+  };
