@@ -17,7 +17,9 @@ const withReserve = <T>({ request }: Job, write: () => Promise<T>): Promise<T> =
 
 /** For a write without which the job changes nothing. */
 const beforeChanges = <T>(job: Job, write: () => Promise<T>): Promise<T> =>
-  withReserve(job, write).catch((error: unknown) => Promise.reject(isFull(error) ? noRoomFor(job.request) : error));
+  withReserve(job, write).catch((error: unknown) =>
+    Promise.reject(isFull(error) ? noRoomFor(job.request, undefined, error) : error),
+  );
 
 /** The restore jobs on the volume, with their plans. */
 export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {

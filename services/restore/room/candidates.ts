@@ -46,7 +46,18 @@ export class Candidates {
     const useful = found
       .map((drop) => (drop.revision > 0 ? { ...drop, savedBytes: weights.get(keyOf(drop)) ?? 0 } : drop))
       .filter(({ savedBytes }) => savedBytes > 0);
-    return await sortedInSlices(useful, (one, other) => other.signs - one.signs || other.savedBytes - one.savedBytes);
+    const sorted = await sortedInSlices(
+      useful,
+      (one, other) => other.signs - one.signs || other.savedBytes - one.savedBytes,
+    );
+    // The names of one live file follow each other, since its blocks are free only without all of them.
+    const files = new Map<bigint | Drop, Drop[]>();
+    await forEachInSlices(sorted, (drop) => {
+      const file = (drop.revision === 0 && paths.get(drop.path)?.linked?.inode) || drop;
+      if (files.has(file)) files.get(file)!.push(drop);
+      else files.set(file, [drop]);
+    });
+    return [...files.values()].flat();
   }
 
   private async at(path: FilePath, cost: Cost | undefined): Promise<Drop[]> {
@@ -58,13 +69,13 @@ export class Candidates {
       const { revision, content, sizeBytes, record } = info;
       if (revision <= (then?.revision ?? 0)) break;
       const isNewest = revision === head?.change.revision;
-      if (!isOutside(info) || !this.isAfterPoint(path, info.timeMs)) continue;
+      if (!isOutside(info) || !this.isAfterPoint(path, info.timeMs, !!then)) continue;
       if (!content || content.link || (isNewest && !cost?.step.change)) continue;
       const signs = await this.signsOf(path, then?.content, await this.samples.ofRevision(content));
       drops.push({ path, revision, operation: record.operation, isNewest, sizeBytes, savedBytes: 0, signs });
     }
     const live = cost?.kept ? await volume.peek(path) : undefined;
-    if (cost && live?.type === "file" && this.isAfterPoint(path, Number(live.ctimeNs / 1_000_000n))) {
+    if (cost && live?.type === "file" && this.isAfterPoint(path, Number(live.ctimeNs / 1_000_000n), !!then)) {
       const signs = await this.signsOf(path, then?.content, await this.samples.ofLive(path));
       drops.push({ path, revision: 0, sizeBytes: live.sizeBytes, savedBytes: cost.kept, signs });
     }
@@ -73,10 +84,12 @@ export class Candidates {
 
   /**
    * A point between two captures has the state of the first, so a later revision may still be older than the point. A
-   * snapshot needs no clock where it has captured the path; the good state of an alarm is dated after the damage.
+   * snapshot needs no clock where it has captured the path; the good state of an alarm is dated after the damage. That
+   * also holds if no capture of its tree was complete: then it stands for the revisions that there were.
    */
-  private isAfterPoint(path: FilePath, writtenMs: number): boolean {
+  private isAfterPoint(path: FilePath, writtenMs: number, hadRevision: boolean): boolean {
     const { snapshot, timeMs } = this.point;
+    if (snapshot?.role?.is === "good state" && !snapshot.hasCapture && hadRevision) return true;
     return writtenMs > timeMs || (snapshot !== undefined && isCaptured(snapshot, path));
   }
 

@@ -17,6 +17,8 @@ export interface Cost {
   readonly written: number;
   /** The replaced file, in the tree. */
   readonly freed: number;
+  /** Set if the replaced file has several names. Only the last of them frees its blocks. */
+  readonly linked?: { readonly inode: bigint; readonly links: number };
   /** The replaced file as a new revision, in the history. */
   readonly kept: number;
   /** A dropped revision that can go only after this step, because it is the newest of its path until then. */

@@ -7,7 +7,7 @@ import { type Cost, recordBytesOf } from "./cost.js";
 export class Disk {
   private constructor(
     readonly room: Room,
-    private readonly hasTree: boolean,
+    readonly hasTree: boolean,
     readonly hasHistory: boolean,
     private readonly isNetwork: boolean,
     /** How much the reserve will still take once the volume is nearly full and has a pack of this size. */

@@ -41,7 +41,7 @@ export class Fitting {
     const rough = await this.costsOf(steps);
     const first = await Forecast.of(disks, rough);
     if (await first.isAmple()) return { room: await first.room() };
-    const sorted = await byPath(rough);
+    const sorted = await byPath(await this.withLinks(rough));
     const bySizes = await Forecast.of(disks, sorted);
     if (fits(await bySizes.room())) return await fitted(bySizes);
     const costs = await this.refined(sorted);
@@ -73,6 +73,17 @@ export class Fitting {
     return await mapInSlices(steps, (step) =>
       costOf(step, isFileState(step.seen) && isShown(step) ? (step.liveBytes ?? sizes.get(step) ?? 0) : 0),
     );
+  }
+
+  private async withLinks(rough: readonly Cost[]): Promise<Cost[]> {
+    const costs = [...rough];
+    await eachOf(rough, BATCH, async (cost, at) => {
+      this.stop.throwIfAborted();
+      if (!cost.step.change || cost.freed === 0) return;
+      const stat = await this.dependencies.volume.peek(cost.step.path).catch(() => undefined);
+      if (stat && stat.links > 1) costs[at] = { ...cost, linked: { inode: stat.inode, links: stat.links } };
+    });
+    return costs;
   }
 
   private async refined(rough: readonly Cost[]): Promise<Cost[]> {

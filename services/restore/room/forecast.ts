@@ -39,7 +39,16 @@ export class Forecast {
       if (at === 0 || phaseOf(cost.step) !== phaseOf(costs[at - 1]!.step)) phases.push([[], [], []]);
       phases.at(-1)![rankOf(cost)].push(cost);
     });
-    return new Forecast(disks, phases.flat(), erasedBytes);
+    const runs = phases.flat();
+    const namesLeft = new Map<bigint, number>();
+    for (const run of runs)
+      await forEachInSlices(run, (cost, at) => {
+        if (!cost.linked || cost.freed === 0) return;
+        const left = (namesLeft.get(cost.linked.inode) ?? cost.linked.links) - 1;
+        namesLeft.set(cost.linked.inode, left);
+        if (left !== 0) run[at] = { ...cost, freed: 0 };
+      });
+    return new Forecast(disks, runs, erasedBytes);
   }
 
   /** For the disk with the least to spare. `spareOf` says what has to stay free on a disk besides. */
@@ -101,7 +110,8 @@ export class Forecast {
     const packBytes = OVERHEAD * Math.max(keptBytesMax, Math.min(keptBytes, batchBytesOf(disk)));
     const batchBytes = Math.min(writtenBytes, BATCH_BYTES_MIN, batchBytesOf(disk));
     const neededBytes = peakBytes + batchBytes + FIXED_BYTES + disk.reserveGrowth(packBytes) + spareBytes;
-    return { neededBytes: Math.ceil(Math.max(0, neededBytes)), freeBytes: disk.room.freeBytes, keptBytes };
+    const room = { neededBytes: Math.ceil(Math.max(0, neededBytes)), freeBytes: disk.room.freeBytes, keptBytes };
+    return disk.hasTree ? room : { ...room, isHistoryRoot: true };
   }
 
   private usedAtFirst({ hasHistory }: Disk): number {

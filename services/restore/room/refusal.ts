@@ -1,4 +1,5 @@
 import { VolumeFullError } from "../../errors/index.js";
+import { blamed } from "../../errors/volume.js";
 import { sizeText } from "../../model/size-text.js";
 import type { RestoreRequest } from "../request.js";
 
@@ -9,21 +10,28 @@ export interface RestoreRoom {
   readonly freeBytes: number;
   /** What the replaced files take as new revisions. */
   readonly keptBytes: number;
+  /** That disk holds only the history. */
+  readonly isHistoryRoot?: true;
 }
 
 export const fits = ({ neededBytes, freeBytes }: RestoreRoom): boolean => neededBytes <= freeBytes;
 
 /** The refusal of a job that does not fit. Without `room`, the volume is too full even for its plan. */
-export function noRoomFor({ makeRoom, undo, archive, target }: RestoreRequest, room?: RestoreRoom): VolumeFullError {
+export function noRoomFor(
+  { makeRoom, undo, archive, target }: RestoreRequest,
+  room?: RestoreRoom,
+  cause?: unknown,
+): VolumeFullError {
   const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
   const dropping = ", or restore with --make-room, which drops what other programs wrote after the point";
   const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
   const adviceFor = (amount: string) => `free ${amount} and try again${mayMakeRoom ? dropping : ""}`;
-  if (!room) return new VolumeFullError(undefined, "The volume is full.", metadata, adviceFor("some space"));
+  if (!room)
+    return new VolumeFullError(undefined, blamed("The volume is full.", cause), metadata, adviceFor("some space"));
   const { neededBytes, freeBytes, keptBytes } = room;
   const what = [
     `The job needs ${sizeText(neededBytes)} of free space${makeRoom ? " even after all that it may drop" : ""},`,
-    `and the volume has ${sizeText(freeBytes)}.`,
+    `and the ${room.isHistoryRoot ? "history root" : "volume"} has ${sizeText(freeBytes)}.`,
     ...(keptBytes > 0 ? [`Keeping the files that it replaces takes ${sizeText(keptBytes)}.`] : []),
   ];
   return new VolumeFullError(undefined, what.join(" "), metadata, adviceFor(sizeText(neededBytes - freeBytes)));

@@ -68,7 +68,7 @@ export class Samples {
     if (found.stat?.type !== "file") return { kept, freed: 0 };
     const heldBytes = Math.min(freed, (await volume.space?.().heldBytes(live)) ?? freed);
     return {
-      freed: Math.floor(heldBytes / found.stat.links),
+      freed: heldBytes,
       kept: kept && Math.min(heldBytes || kept, Math.ceil(kept * (await this.storedShare(path, kept)))),
     };
   }

@@ -37,9 +37,9 @@ async function scene(t: TestContext, sizesMib: Record<string, number>) {
   const write = (name: string, bytes: Buffer) => fs.writeFileSync(at(name), bytes);
   const capture = () =>
     core.captures.capture({ tree: path, exclude: [], identity: "", labels: {}, traceId: "", signal });
-  const snapshot = (name: string, role?: Role) =>
+  const snapshot = (name: string, role?: Role, hasCapture = true) =>
     core.history.snapshotting.createOwn(
-      { name, path, exclude: [], uncaptured: [], hasCapture: true, leftOut: 0, role },
+      { name, path, exclude: [], uncaptured: hasCapture ? [] : [path], hasCapture, leftOut: 0, role },
       (each) => each,
       signal,
     );
@@ -114,6 +114,30 @@ test("a file that is larger than the free space is dropped first", async (t) => 
   write("image", noise(4));
   assert.deepEqual((await restore(2)).dropped, ["top/image@0"]);
   assertBack();
+});
+
+test("a file with a name outside the tree frees nothing", async (t) => {
+  const { at, write, restore } = await scene(t, { a: 1, b: 1, c: 1, d: 1 });
+  for (const name of "abcd") {
+    fs.linkSync(at(name), at(`../${name}`));
+    write(name, noise());
+  }
+  assert.match(String((await restore(7, { makeRoom: false })).error?.message), /needs 8\.\d MiB/);
+  assert.match(String((await restore(4)).error?.message), /needs 4\.\d MiB of free space even after/);
+});
+
+test("the names of one file are dropped together, also for an alarm without a complete capture", async (t) => {
+  const { at, write, capture, snapshot, restore } = await scene(t, { a: 1, b: 1, c: 1, d: 1 });
+  const before = fs.readFileSync(at("a"));
+  for (const name of "abcd") fs.linkSync(at(name), at(`second-${name}`));
+  await capture();
+  for (const name of "abcd") write(name, noise());
+  await now();
+  const good = await snapshot("alarm", { is: "good state", incident: "1", finding }, false);
+  const { error, dropped } = await restore(3.5, { snapshot: good, asOfMs: good.timeMs });
+  assert.deepEqual([error, dropped.length], [undefined, 8]);
+  assert(before.equals(fs.readFileSync(at("second-a"))));
+  assert.equal(fs.statSync(at("a")).nlink, 2);
 });
 
 test("what compresses, or differs only in its mode, fits without make-room", async (t) => {
