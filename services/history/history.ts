@@ -14,6 +14,7 @@ import { isOnDuty } from "../scheduler/duty.js";
 import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
+import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
 import { isFull } from "../volume/spending.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
@@ -98,6 +99,11 @@ export class History {
 
   async captures(): Promise<readonly CapturedTree[]> {
     return (await this.manifests.current()).manifest.captures ?? [];
+  }
+
+  /** When the store was last made again in place. */
+  rebuiltMs(): Promise<number | undefined> {
+    return new RebuildMark(this.dependencies.volume).timeMs();
   }
 
   async pinsOf(path: FilePath): Promise<ReadonlySet<number>> {

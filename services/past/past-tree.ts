@@ -234,6 +234,7 @@ export class PastTree {
   /** A capture of long ago must not take back all that other programs have done between it and the point. */
   private async isAhead(live: FileInfo, { head, next }: Then, whole: Whole | undefined): Promise<boolean> {
     const { point } = this;
+    if (point?.isRebuild) return false;
     if (!point || !whole || !("isAt" in whole) || whole.isAt || !whole.isNewest || live.revision > 0 || next)
       return false;
     return (
@@ -301,6 +302,7 @@ export class PastTree {
   /** Since when an entry without a revision has been as it is; undefined unless that is the point or earlier. */
   private async sinceMs(live: FileInfo, { head }: Then): Promise<number | undefined> {
     if (!this.point) return 0;
+    if (this.point.isRebuild && head && !(await this.point.captures?.excludes(live.path))) return undefined;
     return (await this.wholeOf(live.path)) ? undefined : await this.unchangedMs(live, head, this.point);
   }
 

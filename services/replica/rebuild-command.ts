@@ -63,7 +63,7 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
   return lines.filter((line) => typeof line === "string");
 }
 
-function inPlaceLines({ timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt): string[] {
+function inPlaceLines({ timeMs, rebuiltMs = timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt): string[] {
   const lines = [
     keepsHistory
       ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.`
@@ -72,7 +72,8 @@ function inPlaceLines({ timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt):
   ];
   const files =
     "The directory was not empty, so no live file was written or changed. If files are damaged or missing, start the " +
-    `replicas and run ${restoreCommand(Date.now())}. With --dry-run, that lists all that differs from the history.`;
+    `replicas and run ${restoreCommand(rebuiltMs)}. With --dry-run, that lists all that differs from the history. ` +
+    "Outside captured trees, it neither checks nor changes files that have no revision.";
   return keepsFiles ? [...lines, files] : lines;
 }
 

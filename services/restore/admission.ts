@@ -22,7 +22,8 @@ export async function pointOf(
   askedMs: number,
 ): Promise<Point> {
   const point = { timeMs: asOfMs, askedMs, snapshot, operation: await recordOf(dependencies, asOfOperation) };
-  return withCaptures(point, path, await dependencies.history.captures());
+  const isRebuild = !snapshot && !point.operation && asOfMs === (await dependencies.history.rebuiltMs());
+  return withCaptures({ ...point, isRebuild }, path, await dependencies.history.captures());
 }
 
 /** Refuses a request that selects nothing: its path is unknown, or is a directory and `tree` is not set. */

@@ -36,7 +36,7 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Jo
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
   /** A hold keeps retention from removing what a file or tree has held since a time, or holds in a snapshot. */
-  readonly history: Pick<History, "compact" | "dropping" | "upgrade"> & {
+  readonly history: Pick<History, "compact" | "dropping" | "rebuiltMs" | "upgrade"> & {
     hold(id: string, path: FilePath | "", since: number | Snapshot): Promise<void>;
     release(id: string): Promise<void>;
     captures(): Promise<readonly CapturedTree[]>;

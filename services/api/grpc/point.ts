@@ -18,7 +18,11 @@ const SNAPSHOT_NAME = /^[A-Za-z0-9][A-Za-z0-9._:+@-]{0,127}$/;
 
 export interface PointParts {
   readonly restores: Pick<Restores, "timeOf" | "recordOf">;
-  readonly history: { snapshots(): Promise<readonly Snapshot[]>; captures(): Promise<readonly CapturedTree[]> };
+  readonly history: {
+    snapshots(): Promise<readonly Snapshot[]>;
+    captures(): Promise<readonly CapturedTree[]>;
+    rebuiltMs(): Promise<number | undefined>;
+  };
 }
 
 /** The point that the field `field` of a request for `path` names; undefined if it is not set. */
@@ -31,8 +35,11 @@ export async function readPoint(
 ): Promise<Point | undefined> {
   const askedMs = Date.now();
   const kind = point?.kind;
-  if (kind?.case === "time")
-    return withCaptures({ timeMs: readTime(kind.value, field), askedMs }, path, await history.captures());
+  if (kind?.case === "time") {
+    const timeMs = readTime(kind.value, field);
+    const isRebuild = timeMs === (await history.rebuiltMs());
+    return withCaptures({ timeMs, askedMs, isRebuild }, path, await history.captures());
+  }
   if (kind?.case === "operation") {
     const point = {
       timeMs: await restores.timeOf(kind.value),

@@ -9,6 +9,7 @@ import { assertKeys } from "../../history/store/locked-packs.js";
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { readVolumeId } from "../../storage/protocol/format.js";
+import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { Filler } from "../../volume/fill/filler.js";
 import { openHistoryRoot } from "../../volume/history-directory.js";
 import { inEachRoot, shownName } from "../../volume/history-root.js";
@@ -54,6 +55,8 @@ export interface Rebuilt extends Written, Selection, Pick<Plan, "behindHeads"> {
   readonly inPlace: boolean;
   /** The directory had live entries, and they are as they were. */
   readonly keepsFiles: boolean;
+  /** With `keepsFiles`: the point at which a restore finds the rebuilt history. */
+  readonly rebuiltMs?: number | undefined;
   /** The source was the history root. */
   readonly keepsHistory?: true;
 }
@@ -142,7 +145,8 @@ class Rebuild {
     const { timeMs, schedules, keepsFiles = false } = note;
     const facts = { ...selection, timeMs, schedules, manifest, keepsFiles, inPlace: this.request.inPlace === true };
     // Only a person can tell later work from damage.
-    if (keepsFiles) return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0 };
+    if (keepsFiles)
+      return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0, rebuiltMs: await new RebuildMark(volume).timeMs() };
     await using filler = await Filler.open(settings.directory, volume.kind);
     const plan = await planOf(archive, selection, report);
     if (tree !== "" && !hasEntryIn(plan, tree))

@@ -24,6 +24,8 @@ export interface Point {
   readonly snapshot?: Snapshot | undefined;
   /** Without a snapshot: the complete captures before the point, by which the changes of other programs count. */
   readonly captures?: PointCaptures | undefined;
+  /** The time is that of a rebuild in place. It stands for the rebuilt history, whatever the live files were by then. */
+  readonly isRebuild?: boolean;
 }
 
 /** What a path held at a point. */
@@ -149,7 +151,9 @@ export const isOutside = ({ kind, isCaptured = false }: RevisionInfo): boolean =
  * In a captured tree, a change of another program counts from when it was found. Its own times prove nothing: the files of
  * a directory keep them when that is renamed into place.
  */
-export function isFound(info: RevisionInfo, foundMs: number | undefined, { askedMs }: Point): boolean {
+export function isFound(info: RevisionInfo, capturedMs: number | undefined, point: Point): boolean {
+  const { askedMs, isRebuild } = point;
+  const foundMs = capturedMs ?? (isRebuild && info.revision > 1 ? point.timeMs : undefined);
   const { timeMs } = info.record;
   return foundMs === undefined || !isOutside(info) || timeMs <= foundMs || timeMs > askedMs + DIFFERENCE_MS_MAX;
 }

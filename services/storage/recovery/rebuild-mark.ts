@@ -1,7 +1,7 @@
-import { ulid } from "ulid";
+import { decodeTime, ulid } from "ulid";
 import type { Volume } from "../../volume/volume.js";
 
-const NAME = /^rebuilt\.([0-9A-Z]{26})$/;
+const NAME = /^rebuilt\.([0-7][0-9A-HJKMNP-TV-Z]{25})$/;
 
 /**
  * `rebuilt.<ulid>` says that the store was made again at that time, under the volume's old id. Redis may name earlier
@@ -14,6 +14,11 @@ export class RebuildMark {
     const { volume } = this;
     await volume.createWith(volume.control(`rebuilt.${ulid()}`), "The store was made again at this time.\n", true);
     await volume.syncDirectory(volume.control("."));
+  }
+
+  async timeMs(): Promise<number | undefined> {
+    const id = await this.newest();
+    return id ? decodeTime(id) : undefined;
   }
 
   /** The ids of earlier incarnations sort before the result. Empty without a mark. */

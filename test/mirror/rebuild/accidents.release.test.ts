@@ -127,8 +127,6 @@ for (const [column, source] of Object.entries(SOURCES))
         printed = (await run(process.execPath, [SERVER, ...words], { env })).stdout;
         replica = await start();
         ({ client } = connect(cleanup, replica));
-        // The schedule records the damage before anybody can run the second command.
-        await captured();
       }
       const restore = commandIn(printed, "safefile restore");
       if (restore) await cli(...restore);

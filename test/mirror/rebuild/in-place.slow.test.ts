@@ -92,3 +92,24 @@ test("I21: a repair joins the mirror to the journals that are left, or points to
   remove("format", "history");
   await assert.rejects(repair(), /deleted or overwritten.* --in-place/);
 });
+
+test("a restore to the time of the rebuild cures kept files at once, captured or not, and can be repeated", async (t) => {
+  const origin = await Origin.make(Cleanup.of(t));
+  const { root } = origin;
+  const paths = ["captured/a", "written/a"];
+  {
+    await using served = await origin.serve();
+    for (const path of paths) await served.client.write(path, Buffer.from("good"));
+    await served.client.snapshots.create("captured", "monday");
+    await mirrored(served.client);
+  }
+  for (const path of [...paths, "captured/note", "written/own"]) fs.writeFileSync(`${root}/${path}`, "other");
+  fs.rmSync(`${root}/.safefile`, { recursive: true });
+  const { rebuiltMs } = await origin.rebuild({ inPlace: true }, { directory: root });
+  await using served = await origin.serve();
+  for (const _ of [1, 2]) {
+    await served.client.runRestore("", { asOf: new Date(rebuiltMs!), tree: true, deleteExtra: true });
+    for (const path of paths) assert.equal(fs.readFileSync(`${root}/${path}`, "utf8"), "good", path);
+    assert.deepEqual(fs.globSync("*/*", { cwd: root }).sort(), [...paths, "written/own"]);
+  }
+});
