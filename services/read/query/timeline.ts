@@ -24,7 +24,7 @@ export interface Point {
   readonly snapshot?: Snapshot | undefined;
   /** Without a snapshot: the complete captures before the point, by which the changes of other programs count. */
   readonly captures?: PointCaptures | undefined;
-  /** The time is that of a rebuild in place. It stands for the rebuilt history, whatever the live files were by then. */
+  /** The time is that of a rebuild in place. It stands for the rebuilt history, whatever the live files were. */
   readonly isRebuild?: boolean;
 }
 

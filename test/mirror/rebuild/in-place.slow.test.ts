@@ -93,7 +93,7 @@ test("I21: a repair joins the mirror to the journals that are left, or points to
   await assert.rejects(repair(), /deleted or overwritten.* --in-place/);
 });
 
-test("a restore to the time of the rebuild cures kept files at once, captured or not, and can be repeated", async (t) => {
+test("a restore to the time of the rebuild cures kept files at once, captured or not, also twice", async (t) => {
   const origin = await Origin.make(Cleanup.of(t));
   const { root } = origin;
   const paths = ["captured/a", "written/a"];
