@@ -82,8 +82,7 @@ export const LIVE: Rules = {
       for (const sizeBytes of [0, 4, 6, 1_000_000])
         assert.deepEqual(await volume.examine(path(at), sizeBytes), {
           stat,
-          xattrs: {},
-          acl: NO_ACL,
+          extended: { xattrs: {}, acl: NO_ACL, systemXattrs: {} },
           sha256: undefined,
         });
       await using handle = await volume.openWrite(live);
