@@ -13,8 +13,7 @@ import {
   StartRestoreRequestSchema,
   type WatchRestoreResponse,
 } from "./gen/safefile/v1/recovery_service_pb.js";
-import type { AsOf } from "./point.js";
-import { checkAsOf } from "./point.js";
+import { type AsOf, checkAsOf } from "./point.js";
 import { checkDryRun, guard } from "./refusal.js";
 
 const POLICIES = {
