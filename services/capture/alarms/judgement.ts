@@ -195,7 +195,7 @@ export class Judgement implements Disposable {
     const lost = totalOf(counts);
     if (lost === 0) return false;
     if (isGone || lost + tally.untold >= Math.min(alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity)) return true;
-    // Whoever deletes a file and captures by hand may want to purge it next, which a snapshot would prevent.
+    // A user may delete a file and run a capture in order to purge that file. A snapshot would block the purge.
     const isOdd = hasLasting(counts) || lost - counts.edited > (intervalMs > 0 ? 0 : STRAY_MAX);
     if (files + tally.untold >= alarmFilesMin) return isOdd || !isFew(lost, tally.timing);
     // So small a tree has an alarm only when it is emptied.
