@@ -2,6 +2,7 @@ import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { rebuildCommand, treeRebuildCommand } from "../config/rebuild-command.js";
 import { markOutdated } from "../mirror/lost-volume.js";
+import type { FilePath } from "../model/path.js";
 import { repairAdvice, restoreCommand } from "../model/repair-advice.js";
 import { pause, within } from "../model/waiting.js";
 import { isOnDuty } from "../scheduler/duty.js";
@@ -20,6 +21,8 @@ const FORMAT_CHECKS = 3;
 const SETTLE_MS = 1_000;
 /** The pause between two searches for foreign names, in heartbeats. It grows with the time that a search takes. */
 const SEARCH_BEATS = { min: 30, perMs: 0.1, max: 1_800 };
+/** How long a `chmod -R` may take from the root of the volume to the store. */
+const CHMOD_MS_MAX = 3_600_000;
 
 interface Guarded extends Pick<Served, "engine" | "notices" | "monitoring"> {
   /** Ends all calls, so that nothing more is acknowledged. */
@@ -91,8 +94,9 @@ export class StoreGuard {
       if (opened?.isClosed !== false) incidents.close(key);
       if (!opened || incidents.isOpen(key)) continue;
       const what = `${shown} has got mode ${opened.mode.toString(8)}, which lets other users into the history.`;
-      const undo = this.closedMs
-        ? ` If the modes of your files were changed, too, ${restoreCommand(this.closedMs)} takes all files back to ` +
+      const beforeMs = (await this.beforeRootChmodMs()) ?? this.closedMs;
+      const undo = beforeMs
+        ? ` If the modes of your files were changed, too, ${restoreCommand(beforeMs)} takes all files back to ` +
           "the last state that is recorded before; try it with --dry-run."
         : "";
       const message = opened.isClosed
@@ -103,6 +107,17 @@ export class StoreGuard {
       else incidents.open(key, { kind: "ACCESS", message });
     }
     this.closedMs = nowMs;
+  }
+
+  /**
+   * `chmod -R` changes the root first, and may reach the store long after many files. So the root's change time dates
+   * its start, unless a new or removed entry has set that time, together with the modification time.
+   */
+  private async beforeRootChmodMs(): Promise<number | undefined> {
+    const root = await this.parts.engine.volume.peek("." as FilePath).catch(() => undefined);
+    if (!root?.ctimeNs || root.ctimeNs === root.mtimeNs) return undefined;
+    const beforeMs = Number(root.ctimeNs / 1_000_000n) - 1;
+    return Date.now() - beforeMs < CHMOD_MS_MAX ? beforeMs : undefined;
   }
 
   private diagnose(): Promise<StoreLoss | undefined> {

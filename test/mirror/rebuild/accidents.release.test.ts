@@ -53,6 +53,12 @@ const ACCIDENTS: Record<string, Accident> = {
   "rm -rf": { strike: (volume) => shell('rm -rf "$1"/share "$1"/.safefile', volume), cause: /deleted or renamed/ },
   "find -delete": { strike: (volume) => shell('find "$1" -type f -delete', volume), cause: /deleted or renamed/ },
   "chmod -R": { strike: (volume) => shell('chmod -R a+rX "$1"', volume), cause: /mode 755/, isSurvived: true },
+  // As on a large tree: several heartbeats pass before it reaches the store.
+  "a slow chmod -R": {
+    strike: (volume) => shell('cd "$1"; chmod a+rX .; chmod -R a+rX share; sleep 3; chmod -R a+rX .safefile', volume),
+    cause: /mode 755/,
+    isSurvived: true,
+  },
   "rsync --delete": {
     strike: (volume, oldCopy) => shell('rsync -a --delete "$2/" "$1"', volume, oldCopy),
     cause: /older copy/,
