@@ -8,6 +8,7 @@ import { SingleFlight } from "../../model/serial.js";
 import { until } from "../../model/waiting.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
+import { ignoreDamagedPack } from "../../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import { type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
@@ -135,10 +136,7 @@ export class Rebuild {
     const { connection } = this.index;
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);
-    await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
-      const indexed = await this.indexPath(path, lowest, found);
-      found.revisions += indexed;
-    });
+    for await (const paths of batchesOf(found.paths, BATCH)) await this.indexPaths(paths, found);
     const { packed } = this.journals;
     const marks = isBounded ? packed.incarnations().map((each) => [each, packed.markOf(each)] as const) : [];
     // Last, so that it includes what was packed while the journals were read.
@@ -178,14 +176,16 @@ export class Rebuild {
       : packed.records();
   }
 
-  /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
-  private async indexPath(path: FilePath, lowest: number, found: Found): Promise<number> {
-    let revisions = 0;
-    for await (const batch of batchesOf(this.chain(path, lowest, found), BATCH)) {
-      for (const { change } of batch) revisions += change.revision - change.baseRevision;
-      await this.index.reapply(batch.map(({ record, change }) => ({ ...record, changes: [change] })));
-    }
-    return revisions;
+  /** Indexes the chain of each path, newest first. Batches of older revisions do not move a head back. */
+  private async indexPaths(paths: readonly [FilePath, number][], found: Found): Promise<void> {
+    const batch: IndexedRecord[] = [];
+    await eachOf(paths, this.parallel, async ([path, lowest]) => {
+      for await (const { record, change } of this.chain(path, lowest, found)) {
+        found.revisions += change.revision - change.baseRevision;
+        if (batch.push({ ...record, changes: [change] }) >= BATCH) await this.index.reapply(batch.splice(0));
+      }
+    });
+    if (batch.length > 0) await this.index.reapply(batch);
   }
 
   /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
@@ -198,13 +198,28 @@ export class Rebuild {
       // The operation may only have checked this path.
       if (record && changeOf(record, path)) operation = baton.owner;
     }
+    if (await this.leavesToPacks(path, operation, found)) return;
     let at: Announced | undefined = await this.heads.lastOf(path, operation);
     for (; at; at = this.scannedBase(at.change, found) ?? (await this.heads.before(at.change))) {
       yield at;
       const { baseRevision, baseOperation } = at.change;
       if (baseOperation === NO_OPERATION || (baseRevision < lowest && this.journals.packed.mayHave(baseOperation)))
         return;
+      if (await this.leavesToPacks(path, baseOperation, found)) return;
     }
+  }
+
+  /**
+   * Whether a compaction has packed `path` up to `operation` since the journals were read. A bounded index does without
+   * those revisions. To read them from the packs one by one would multiply the pause of all changes.
+   */
+  private async leavesToPacks(path: FilePath, operation: OperationId, found: Found): Promise<boolean> {
+    const { packed } = this.journals;
+    if (!this.index.coverage.isBounded || operation === NO_OPERATION || !packed.mayHave(operation)) return false;
+    const head = await packed.headOf(path).catch(ignoreDamagedPack);
+    if (head?.operation !== operation) return false;
+    found.paths.set(path, head.revision + 1);
+    return true;
   }
 
   /** Never a record that is packed by now, since retention may have removed it. */

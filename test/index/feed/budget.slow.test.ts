@@ -277,3 +277,19 @@ test("a search by time passes over the packed revisions that are all too new", a
   }
   assert.equal((await timeline.at(A, { timeMs: times[0]! - 1, askedMs: Date.now() })).next?.revision, 1);
 });
+
+test("I5, I8: a rebuild does not look up the records that a compaction packs meanwhile", async (t) => {
+  const { one } = await start(t);
+  await write(one, A, upTo(12));
+  const clear = one.index.clear.bind(one.index);
+  t.mock.method(one.index, "clear", async (claim: string) => {
+    await one.history.compact();
+    finds.mock.resetCalls();
+    return await clear(claim);
+  });
+  const finds = t.mock.method(one.journals.packed, "find");
+  await one.rebuild.run();
+  assert.equal(finds.mock.callCount(), 0);
+  await write(one, A, upTo(13));
+  assert.equal((await one.revisions.head(A))?.change.revision, 13);
+});
