@@ -38,3 +38,13 @@ export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): 
   for await (const batch of batches) all.push(...batch);
   return all;
 }
+
+/** Yields the items of `runs` in order, `count` at a time. Only the last batch may have fewer, and none is empty. */
+export async function* rebatched<Item>(runs: Items<readonly Item[]>, count: number): AsyncGenerator<Item[]> {
+  const pending: Item[] = [];
+  for await (const run of runs) {
+    pending.push(...run);
+    while (pending.length >= count) yield pending.splice(0, count);
+  }
+  if (pending.length > 0) yield pending;
+}

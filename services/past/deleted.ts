@@ -1,14 +1,21 @@
 import { PathNotFoundError } from "../errors/index.js";
-import { BATCH } from "../model/batches.js";
-import { allOf, batchesOf } from "../model/each.js";
+import { BATCH, rebatched } from "../model/batches.js";
+import { allOf } from "../model/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
+import { revisionsOf } from "../read/query/revisions.js";
+import type { Head } from "../storage/protocol/heads.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { isObstacle, type Node, type Obstacle } from "./directory-merge.js";
+import { FoundDirectories } from "./found-directories.js";
 import { ignoreUnknown } from "./past-tree.js";
-import { isObstacle, type Node, type Obstacle, placeIn, type TreeWalk } from "./tree-walk.js";
+import { placeIn, type TreeWalk } from "./tree-walk.js";
+
+/** A page may end after so many live paths. */
+const WALKED_MAX = 256;
 
 export interface Deleted {
   readonly type: EntryType;
@@ -39,50 +46,67 @@ export class DeletedPaths {
   async *looks(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<Looked> {
     const top = await this.walk.nodeAt(this.walk.tree);
     if (!top.hasBelow) {
-      const [own] = await this.lookAt([top]);
+      const [own] = await this.lookAt(this.readable([top]));
       if (!top.live && !own?.deleted) throw new PathNotFoundError({ path: top.path });
       if (own && own.deleted?.type !== "directory") yield own;
       return;
     }
     const place = after === undefined ? [] : placeIn(top.path, Buffer.from(isRecursive ? `${after}/` : after));
-    for await (const batch of batchesOf(this.below(top, place, isRecursive), BATCH)) yield* await this.lookAt(batch);
-  }
-
-  /** Enters only the directories in which history knows something. */
-  private async *below(
-    directory: Node,
-    place: readonly Buffer[] | undefined,
-    isRecursive: boolean,
-  ): AsyncGenerator<Node> {
-    for await (const { found, inside } of this.walk.children(directory, place)) {
-      if (isObstacle(found)) continue;
-      if (!inside) yield found;
-      if (isRecursive && found.hasBelow && this.walk.hasEntries(found)) yield* this.below(found, inside, true);
+    const runs = this.walk.below(top, place, ({ hasBelow }) => isRecursive && hasBelow);
+    for await (const walked of rebatched(runs, WALKED_MAX)) {
+      const nodes = this.readable(walked).filter(({ live }, at, all) => !live || at === all.length - 1);
+      for await (const batch of rebatched([nodes], BATCH)) yield* await this.lookAt(batch);
     }
   }
 
-  private async lookAt(batch: readonly (Node | Obstacle)[]): Promise<Looked[]> {
-    const nodes = batch.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
-    const looks = nodes.map(async (node) => {
-      const path = node.path as FilePath;
-      if (node.live) return { path, deleted: undefined };
+  private readable(found: readonly (Node | Obstacle)[]): Node[] {
+    return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
+  }
+
+  private async lookAt(nodes: readonly Node[]): Promise<Looked[]> {
+    const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
+    // After a failure each path reads its own records.
+    const changes = await this.newestChanges(gone).catch(() => undefined);
+    // A file may have been made since its directory was read.
+    const lives = await new FoundDirectories(this.parts).entriesAt(gone).catch(ignoreUnknown);
+    const looks = nodes.map(async ({ path: name, live, hasBelow }) => {
+      const path = name as FilePath;
+      if (live || lives?.get(path)) return { path, deleted: undefined };
       // Damage to the records of one path must not hide the others. A read of its revisions names the damage.
-      const deleted = await this.deletedAt(path, node.hasBelow).catch((error: unknown): Deleted => {
+      const deleted = await this.deletedAt(path, hasBelow, changes?.get(path)).catch((error: unknown): Deleted => {
         ignoreUnknown(error);
-        return { type: node.hasBelow ? "directory" : "file", last: undefined, deletion: undefined };
+        return { type: hasBelow ? "directory" : "file", last: undefined, deletion: undefined };
       });
       return { path, deleted };
     });
     return await allOf(looks);
   }
 
-  private async deletedAt(path: FilePath, hasBelow: boolean): Promise<Deleted | undefined> {
-    const { revisions, files } = this.parts;
-    const head = await revisions.head(path);
-    // The file may have been made since its directory was read.
-    if ((!head && !hasBelow) || (await files.peekAnyway(path))) return undefined;
+  /** The head of each path and, if that is a deletion, the change before it. An answer may be missing. */
+  private async newestChanges(paths: readonly FilePath[]): Promise<Map<FilePath, Head[]>> {
+    const { revisions } = this.parts;
+    const heads = paths.length > 0 ? (await revisions.headsOf(paths)).filter((head) => head !== undefined) : [];
+    const changes = new Map(heads.map((head) => [head.change.path, [head]]));
+    const deletions = heads.map(({ change }) => change).filter(({ content, baseRevision }) => !content && baseRevision);
+    for (const [at, base] of (deletions.length > 0 ? await revisions.basesOf(deletions) : []).entries())
+      if (base?.change.revision === deletions[at]!.baseRevision) changes.get(base.change.path)?.push(base);
+    return changes;
+  }
+
+  private async *back(path: FilePath, head: Head | undefined, base: Head | undefined): AsyncGenerator<RevisionInfo> {
+    if (head && base) yield* revisionsOf(path, head).reverse();
+    yield* this.parts.revisions.back(path, base ?? head);
+  }
+
+  private async deletedAt(
+    path: FilePath,
+    hasBelow: boolean,
+    [newest, base]: Head[] = [],
+  ): Promise<Deleted | undefined> {
+    const head = newest ?? (await this.parts.revisions.head(path));
+    if (!head && !hasBelow) return undefined;
     let deletion: RevisionInfo | undefined;
-    for await (const info of revisions.back(path, head)) {
+    for await (const info of this.back(path, head, base)) {
       const { content, kind } = info;
       if (content) return { type: typeOfContent(content), last: info, deletion };
       const isMade = kind === "MAKE_DIRECTORY" || kind === "LOST";

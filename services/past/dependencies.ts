@@ -12,6 +12,7 @@ import type { ManagedPaths } from "./managed-paths.js";
 export interface PastParts {
   readonly volume: Volume;
   readonly archive: Archive;
+  readonly journals: Journals;
   readonly files: Files;
   readonly listing: Listing;
   readonly revisions: Revisions;
@@ -21,7 +22,6 @@ export interface PastParts {
 
 /** What reads of the past work with. */
 export interface PastDependencies extends PastParts {
-  readonly journals: Journals;
   readonly store: Store;
 }
 

@@ -1,3 +1,5 @@
+import { LRUCache } from "lru-cache";
+import { entriesAtMost } from "../model/cache-limit.js";
 import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
@@ -5,9 +7,12 @@ import type { Files } from "../read/query/files.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import type { Volume } from "../volume/volume.js";
 
-/** What a planner has found at the paths of directories. It looks once at each, and not at all below a missing one. */
+/** More than the parents of all paths that a walk has under way. */
+export const DIRECTORIES_MAX = 4096;
+
+/** Caches what a planner has found at the paths of directories. It does not look below a missing one. */
 export class FoundDirectories {
-  private readonly found = new Map<FilePath, Promise<FileInfo | undefined>>();
+  private readonly found = new LRUCache<FilePath, Promise<FileInfo | undefined>>(entriesAtMost(DIRECTORIES_MAX));
   private readonly files: Pick<Files, "peekAll">;
   private readonly oldNames: OldNames | undefined;
 

@@ -40,6 +40,21 @@ export type Held =
   /** `why` follows the path in a sentence. `error` is set when a failure is the cause, such as a removed revision. */
   | { readonly is: "unknown"; readonly why: string; readonly error?: unknown };
 
+export interface PastPath {
+  readonly path: FilePath;
+  readonly held: Held;
+  /** What is there now. Undefined also where a snapshot answers alone and nothing goes back in place. */
+  readonly live: FileInfo | undefined;
+  /** The revision that `held` names, if its record was read. It keeps its whole record in memory. */
+  readonly revision?: RevisionInfo | undefined;
+  /** Whether a complete capture has had the path. Then nothing means that not even a directory was there. */
+  readonly isCaptured?: boolean;
+  /** Another program seems to have made the live entry before the point, and no capture has come since. Only in place. */
+  readonly isAhead?: boolean;
+  /** Whether history may have paths below it. Only from `PastTree.within`. */
+  readonly hasBelow?: boolean;
+}
+
 export const NOTHING: Held = { is: "nothing" };
 
 /** What a source has in the place of a file's fields, if it is a symbolic link. */

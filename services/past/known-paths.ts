@@ -1,26 +1,28 @@
-import { keyOf } from "../history/heads/entry.js";
+import { keyOf, pathOfKey } from "../history/heads/entry.js";
 import type { FilePath } from "../model/path.js";
 import { firstIndex } from "../model/search.js";
-import type { ManagedPaths } from "./managed-paths.js";
+import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
 
 const PATHS_MIN = 32;
 const PATHS_MAX = 1024;
 /** A look ahead must not push out the window in which the walk goes on. */
 const WINDOWS_MAX = 4;
+/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+const RUN_ENTRIES = 256;
 /** Hardly a name begins with this character, so a search from it passes over a whole directory. */
-const LAST = "\u{10ffff}";
+const LAST = keyOf("\u{10ffff}");
+const END = { key: "", path: "" as FilePath };
 
-/** All paths that follow the key `after`, up to the last of `keys`; or up to the end, if `isLast`. */
-interface Window {
+/** The page that follows the key `after`. */
+interface Window extends KnownPage {
   readonly after: string;
-  readonly keys: readonly string[];
-  readonly paths: readonly FilePath[];
-  readonly isLast: boolean;
 }
 
-/** An entry of a directory by history: it may have revisions itself, or paths below it have. */
-export interface KnownName {
-  readonly name: string;
+/** An entry of a directory by history. */
+export interface KnownEntry extends KnownPath {
+  /** Whether history lists the path itself. If not, it is only the parent of such paths. */
+  readonly isManaged: boolean;
+  /** Whether a path below it has revisions. */
   readonly hasBelow: boolean;
 }
 
@@ -29,58 +31,72 @@ export interface KnownName {
  * over what lies below an entry: a directory costs its entries, and not its subtree.
  */
 export class KnownPaths {
-  private readonly windows: Window[] = [];
-  private pager: ReturnType<ManagedPaths["pager"]> | undefined;
+  private windows: Window[] = [];
+  private pager: Promise<Pager> | undefined;
   /** How many answers the windows have given since the last read. A walk that jumps gets small windows. */
   private hits = 0;
 
-  constructor(
-    private readonly managed: Pick<ManagedPaths, "pager">,
-    private readonly tree: FilePath | "",
-  ) {}
+  constructor(private readonly openPager: () => Promise<Pager>) {}
 
   async hasBelow(path: string): Promise<boolean> {
-    return (await this.following(`${path}/`))?.startsWith(`${path}/`) ?? false;
+    const prefix = `${keyOf(path)}/`;
+    return (await this.following(prefix)).key.startsWith(prefix);
   }
 
-  /** The names in `directory` behind the name `after`, in byte order. */
-  async *namesIn(directory: string, after: Buffer): AsyncGenerator<KnownName> {
-    const prefix = directory === "" ? "" : `${directory}/`;
-    let lastKey = after.toString("latin1");
+  /** Later answers include all paths that have revisions now. */
+  refresh(): void {
+    this.windows = [];
+    this.pager = undefined;
+  }
+
+  /** The entries of `directory` behind the name `after`, in the byte order of their names. */
+  async *entriesIn(directory: string, after: Buffer): AsyncGenerator<KnownEntry[]> {
+    const prefix = directory === "" ? "" : `${keyOf(directory)}/`;
+    const run: KnownEntry[] = [];
+    let lastKey = prefix + after.toString("latin1");
     // The name of a live entry need not be UTF-8. Its part before the first such byte sorts no later.
-    for (let position = prefix + after.toString().split("\ufffd", 1)[0]; ; ) {
-      const path = await this.following(position);
-      if (!path?.startsWith(prefix)) return;
-      const slash = path.indexOf("/", prefix.length);
-      const name = path.slice(prefix.length, slash < 0 ? undefined : slash);
-      position = slash < 0 || path.startsWith(LAST, slash + 1) ? path : `${prefix}${name}/${LAST}`;
-      if (keyOf(name) <= lastKey) continue;
-      // `a.txt` sorts before `a/b`, but behind the directory `a`.
-      for (let end = 1; end < name.length; end++) {
-        if (name[end]! >= "/") continue;
-        const start = name.slice(0, end);
-        if (keyOf(start) > lastKey && (await this.hasBelow(prefix + start))) yield { name: start, hasBelow: true };
+    for (let position = prefix + keyOf(after.toString().split("\ufffd", 1)[0]!); ; ) {
+      let next = this.cached(position);
+      // A walk enters the directories of the run before the next read, while their paths are still in a window.
+      if (run.length >= (next ? RUN_ENTRIES : 1)) yield run.splice(0);
+      next ??= await this.following(position);
+      if (next === END || !next.key.startsWith(prefix)) return yield run;
+      const slash = next.key.indexOf("/", prefix.length);
+      const key = slash < 0 ? next.key : next.key.slice(0, slash);
+      position = slash < 0 || next.key.startsWith(LAST, slash + 1) ? next.key : `${key}/${LAST}`;
+      if (key <= lastKey) continue;
+      // `a.txt` sorts before `a/b`, but behind the directory `a`. So each such start of the name may be a directory.
+      for (let end = prefix.length + 1; end <= key.length; end++) {
+        if (end < key.length && (key[end]! >= "/" || lastKey.startsWith(key.slice(0, end)))) continue;
+        const below = `${key.slice(0, end)}/`;
+        const hasBelow = end === slash || (this.cached(below) ?? (await this.following(below))).key.startsWith(below);
+        if (end === next.key.length) run.push({ key, path: next.path, row: next.row, isManaged: true, hasBelow });
+        else if (hasBelow) run.push(parentEntry(key.slice(0, end)));
       }
-      lastKey = keyOf(name);
-      yield { name, hasBelow: slash >= 0 || (await this.hasBelow(path)) };
+      lastKey = key;
     }
   }
 
-  private async following(position: string): Promise<FilePath | undefined> {
-    const key = keyOf(position);
-    const covers = ({ after, keys, isLast }: Window) => after <= key && (isLast || key < keys.at(-1)!);
-    const { keys, paths } = this.windows.find(covers) ?? (await this.read(position));
-    this.hits += 1;
-    return paths[firstIndex(keys.length, (at) => keys[at]! > key)];
+  /** The first path behind `key`, or END. Undefined if no window has the answer. */
+  private cached(key: string): KnownPath | undefined {
+    for (const { after, paths, isLast } of this.windows) {
+      if (key < after || (!isLast && key >= paths.at(-1)!.key)) continue;
+      this.hits += 1;
+      return paths[firstIndex(paths.length, (at) => paths[at]!.key > key)] ?? END;
+    }
+    return undefined;
   }
 
-  private async read(position: string): Promise<Window> {
+  private async following(key: string): Promise<KnownPath> {
+    const cached = this.cached(key);
+    if (cached) return cached;
     const count = Math.min(PATHS_MAX, Math.max(PATHS_MIN, 2 * this.hits));
     this.hits >>= 1;
-    this.pager ??= this.managed.pager(this.tree);
-    const paths = await (await this.pager)(position, count);
-    const window = { after: keyOf(position), keys: paths.map(keyOf), paths, isLast: paths.length < count };
-    if (this.windows.unshift(window) > WINDOWS_MAX) this.windows.pop();
-    return window;
+    this.pager ??= this.openPager();
+    const page = await (await this.pager)(pathOfKey(key), count);
+    if (this.windows.unshift({ ...page, after: key }) > WINDOWS_MAX) this.windows.pop();
+    return page.paths[0] ?? END;
   }
 }
+
+const parentEntry = (key: string): KnownEntry => ({ key, path: pathOfKey(key), isManaged: false, hasBelow: true });

@@ -52,13 +52,16 @@ export class ManagedPaths {
   }
 
   /** `page` for many calls, which share one look at the journals. Paths that come later may be missing. */
-  async pager(tree: FilePath | ""): Promise<(after: string, count: number) => Promise<FilePath[]>> {
+  async pager(
+    tree: FilePath | "",
+    { withPacked = true } = {},
+  ): Promise<(after: string, count: number) => Promise<FilePath[]>> {
     const prefix = tree === "" ? "" : `${tree}/`;
     const building = await this.building();
     const behind = [...(await this.tails.paths())].filter((path) => path.startsWith(prefix));
     const others = await sortedInSlices([...(tree === "" ? [] : [tree]), ...behind], byBytes);
     return async (after, count) => {
-      const indexed = await this.index.paths(prefix, after, count);
+      const indexed = await this.index.paths(prefix, after, count, withPacked);
       if (!sameLog(building, await this.building())) throw new IndexUnavailableError();
       const first = others.findIndex((path) => byBytes(path, after) > 0);
       if (first < 0) return indexed;

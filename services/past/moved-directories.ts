@@ -1,6 +1,9 @@
+import { LRUCache } from "lru-cache";
+import { entriesAtMost } from "../model/cache-limit.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { Stat, Volume } from "../volume/volume.js";
 import { TICK_MS } from "./directory-then.js";
+import { DIRECTORIES_MAX } from "./found-directories.js";
 
 const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
 
@@ -10,7 +13,7 @@ const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
  * time, and the modification time of its new parent.
  */
 export class MovedDirectories {
-  private readonly stats = new Map<string, Promise<Stat | undefined>>();
+  private readonly stats = new LRUCache<string, Promise<Stat | undefined>>(entriesAtMost(DIRECTORIES_MAX));
 
   constructor(
     private readonly volume: Pick<Volume, "peek">,

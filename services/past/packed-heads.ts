@@ -1,5 +1,10 @@
 import { LRUCache } from "lru-cache";
+import { fromRow } from "../history/heads/entry.js";
+import { packsOf } from "../history/manifest/manifest.js";
+import { numberOf } from "../history/manifest/manifests.js";
 import { entriesAtMost } from "../model/cache-limit.js";
+import { eachOf } from "../model/each.js";
+import { forEachInSlices } from "../model/event-loop.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isBelow } from "../model/path.js";
 import { isCaptured } from "../model/snapshot.js";
@@ -7,9 +12,11 @@ import { FIRST_MS, type Point } from "../read/query/timeline.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies } from "./dependencies.js";
-import type { Node } from "./tree-walk.js";
+import type { Node } from "./directory-merge.js";
 
 const OPERATIONS_MAX = 10_000;
+/** On a network volume, each block that is not cached is a round trip. */
+const PARALLEL = 8;
 /** No page can end within a pass, so it gives up well within the deadline of a call. */
 const PASS_MS_MAX = 10_000;
 
@@ -19,24 +26,54 @@ const PASS_MS_MAX = 10_000;
  */
 export class PackedHeads {
   private unpacked: Promise<ReadonlySet<FilePath>> | undefined;
-  /** Whether a snapshot has an operation. An operation is packed whole, so one of its paths answers for all. */
-  private readonly inSnapshots = new LRUCache<`${number} ${OperationId}`, Promise<boolean | undefined>>(
-    entriesAtMost(OPERATIONS_MAX),
-  );
+  /** The generation that packed an operation. An operation is packed whole, so one of its paths answers for all. */
+  private readonly generations = new LRUCache<OperationId, Promise<number | undefined>>(entriesAtMost(OPERATIONS_MAX));
 
   constructor(private readonly parts: Pick<PastDependencies, "archive" | "journals">) {}
 
+  /** Precedes a walk whose rows go to `validAt`. `points` are all that it compares; undefined is the live tree. */
+  async prepare(points: readonly (Point | undefined)[]): Promise<void> {
+    // A snapshot has only what is packed.
+    if (!points.every((point) => point?.snapshot) && this.parts.archive.allows("headTables"))
+      await this.unpackedPaths();
+  }
+
+  /** The entries of those nodes whose packed head is their revision at all `points`, or their newest for undefined. */
+  async validAt(nodes: readonly Node[], points: readonly (Point | undefined)[]): Promise<Map<Node, HeadEntry>> {
+    const unpacked = await this.unpacked;
+    const heads = new Map<Node, HeadEntry>();
+    // The volume has got its head tables during the walk.
+    if (!unpacked && !points.every((point) => point?.snapshot)) return heads;
+    await forEachInSlices(nodes, (node) => {
+      const entry = node.row && fromRow(node.row);
+      // The service makes and removes parents without a revision.
+      if (entry && !unpacked?.has(entry.path) && (entry.type === "directory" || !node.hasBelow)) heads.set(node, entry);
+    });
+    for (const point of points.filter((each) => each !== undefined)) {
+      // A snapshot has all changes of an operation or none. At a time, the last capture of each path counts, too.
+      const groups = Map.groupBy(heads, ([, { operation, path }]) => (point.snapshot ? operation : path));
+      await eachOf(groups.values(), PARALLEL, async (group) => {
+        if (!(await this.isOf(group[0]![1], point))) for (const [node] of group) heads.delete(node);
+      });
+    }
+    return heads;
+  }
+
+  /** Call it before the head tables are read: what leaves the journals meanwhile is in the tables by then. */
+  private unpackedPaths(): Promise<ReadonlySet<FilePath>> {
+    this.unpacked ??= this.parts.journals.unpacked.paths().then((paths) => new Set(paths));
+    return this.unpacked;
+  }
+
   /** The newest change of `path` when this object was first asked, or a later one; undefined unless that is packed. */
-  async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
-    const { archive, journals } = this.parts;
+  private async entryOf(path: FilePath | ""): Promise<HeadEntry | undefined> {
+    const { archive } = this.parts;
     if (path === "" || !archive.allows("headTables")) return undefined;
-    // The journals first: what leaves them meanwhile is in the tables by then.
-    this.unpacked ??= journals.unpacked.paths().then((paths) => new Set(paths));
-    return (await this.unpacked).has(path) ? undefined : await archive.headOf(path).catch(ignoreDamage);
+    return (await this.unpackedPaths()).has(path) ? undefined : await archive.headOf(path).catch(ignoreDamage);
   }
 
   /** Whether `entry` is the revision of its path at `point`. */
-  async isOf(entry: HeadEntry, point: Point): Promise<boolean> {
+  private async isOf(entry: HeadEntry, point: Point): Promise<boolean> {
     if (point.snapshot) return (await this.isIn(entry, point.snapshot.generation).catch(ignoreDamage)) === true;
     if (entry.operation === point.operation?.operation) return true;
     const { foundMs = point.timeMs } = (await point.captures?.of(entry.path)) ?? {};
@@ -82,17 +119,17 @@ export class PackedHeads {
     return isOwn && timeMs < entry.timeMs && entry.timeMs <= askedMs && entry.operation !== operation?.operation;
   }
 
-  private isIn(entry: HeadEntry, generation: number): Promise<boolean | undefined> {
-    const key = `${generation} ${entry.operation}` as const;
-    const isIn = this.inSnapshots.get(key) ?? this.lookUp(entry, generation);
-    this.inSnapshots.set(key, isIn);
-    return isIn;
-  }
-
-  private async lookUp({ path, operation, revision }: HeadEntry, generation: number): Promise<boolean | undefined> {
+  /** Whether the manifest of `generation` had the change of `entry`; undefined if its record is lost. */
+  private async isIn(entry: HeadEntry, generation: number): Promise<boolean | undefined> {
     const { archive } = this.parts;
-    if ((await archive.revisionAt(path, generation)) < revision) return false;
-    // A revision that is lost or damaged gets that answer, too, although it may be a later one.
-    return (await archive.find(operation, path, revision)) && true;
+    // A pack is named after the generation before the one in which it first counted.
+    const packs = packsOf(archive.manifests.known.manifest, entry.operation);
+    if (packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation)) return true;
+    const reading =
+      this.generations.get(entry.operation) ??
+      archive.changeAt(entry).then((found) => found && (found.generation ?? 0));
+    this.generations.set(entry.operation, reading);
+    const packedIn = await reading;
+    return packedIn === undefined ? undefined : packedIn <= generation;
   }
 }

@@ -2,12 +2,13 @@ import { allOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { isObstacle, type Node, type Obstacle } from "./directory-merge.js";
 import { NothingThenError } from "./errors.js";
 import { noteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
 import { directoryState, isEntry, ROOT, type State, stateOf } from "./state.js";
-import { type Child, isObstacle, type Node, type Obstacle, placeIn, type TreeWalk } from "./tree-walk.js";
+import { type Child, placeIn, type TreeWalk } from "./tree-walk.js";
 
 /** The first entry of a directory mostly proves that it was there, so a search begins with few. */
 const BATCH_MIN = 4;

@@ -1,55 +1,53 @@
-import { BATCH, mapBatches } from "../model/batches.js";
+import { WINDOW } from "../history/store/window.js";
+import { BATCH, mapBatches, rebatched } from "../model/batches.js";
 import type { Lacking } from "../model/captured-state.js";
-import { allOf, batchesOf } from "../model/each.js";
+import { allOf } from "../model/each.js";
+import { yieldIfDue } from "../model/event-loop.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
-import { type FilePath, isReserved, needsExactTrees } from "../model/path.js";
+import { type FilePath, needsExactTrees } from "../model/path.js";
 import { changeOf } from "../model/record.js";
-import { isCaptured, isWhole } from "../model/snapshot.js";
-import { isLeftOut } from "../read/query/listing.js";
+import { isCaptured } from "../model/snapshot.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import type { LastCapture } from "../read/query/point-captures.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
-import { globsOf } from "../read/query/snapshot-scope.js";
 import { isOutside, type Point, type Then } from "../read/query/timeline.js";
-import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
 import type { PastParts } from "./dependencies.js";
+import { isObstacle, type Node, type Obstacle, pathOf } from "./directory-merge.js";
 import { directoryThen } from "./directory-then.js";
 import { doubtOf } from "./doubt.js";
 import { FoundDirectories } from "./found-directories.js";
-import { fileOf, type Held, NOTHING, plainOf, type SourceRevision } from "./held.js";
-import { isWholeAt, leftOutIn, uncapturedAt } from "./lacking.js";
+import { fileOf, type Held, NOTHING, type PastPath, plainOf, type SourceRevision } from "./held.js";
+import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { stampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
+import { PackedHeads } from "./packed-heads.js";
 import { recentPast } from "./recent-past.js";
+import { type ScopeRequest, ScopeWalk } from "./scope-walk.js";
 import { SnapshotStates, type States, thenIn } from "./snapshot-states.js";
 import { storedRights } from "./stored-rights.js";
+import { unchangedAmong } from "./unchanged-paths.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
 export const WRITTEN_LATER =
   "was written by another program later, so what it held and whether it existed then is not known";
-const UNREADABLE = "is a directory that the service may not list, so its entries are not known";
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
+/** A batch of `within` has so many paths, of which at most `BATCH` need a record. */
+const PATHS_MAX = 256;
 
 /** A snapshot, or the last complete capture before a point. */
 type Whole = Lacking | LastCapture;
 
-type Takes = (path: FilePath) => Promise<boolean>;
+export type { PastPath };
 
-export interface PastPath {
-  readonly path: FilePath;
-  readonly held: Held;
-  /** What is there now. Undefined also where a snapshot answers alone and nothing goes back in place. */
-  readonly live: FileInfo | undefined;
-  /** The revision that `held` names, if any. It keeps its whole record in memory. */
-  readonly revision?: RevisionInfo | undefined;
-  /** Whether a complete capture has had the path. Then nothing means that not even a directory was there. */
-  readonly isCaptured?: boolean;
-  /** Another program seems to have made the live entry before the point, and no capture has come since. Only in place. */
-  readonly isAhead?: boolean;
+/** A path of a walk, with its answer if that needs no record, and the states that were read for its window. */
+interface Prepared {
+  readonly found: Node | Obstacle;
+  readonly answer: PastPath | undefined;
+  readonly states: States | undefined;
 }
 
 /**
@@ -90,59 +88,55 @@ export class PastTree {
     return uncapturedAt(this.point);
   }
 
-  /** Yields each path of `scope` that exists or has revisions, in batches. `onPath` may throw to end the search. */
-  async *within(scope: PathScope & { readonly path: FilePath | "" }, onPath?: () => void): AsyncGenerator<PastPath[]> {
-    this.leftOut = await leftOutIn(scope.path, this.point);
+  /**
+   * Yields each path of `scope` that exists or has revisions, in batches and in the order of listings. A directory that
+   * cannot be listed comes a second time, as not known. `onPath` may throw to end the search.
+   */
+  async *within(scope: ScopeRequest["scope"], onPath?: () => void): AsyncGenerator<PastPath[]> {
+    const { parts, point, isInPlace } = this;
+    this.leftOut = await leftOutIn(scope.path, point);
     if (!scope.tree) return yield await this.of([scope.path as FilePath], false);
-    const globs = new TreeGlobs(scope);
-    const unnamed: PastPath[] = [];
-    const { snapshot } = this;
-    const kept = snapshot && globsOf(snapshot);
-    const selects = async (path: string) => (await globs.selects(path)) && (!kept || (await kept.selects(path)));
-    const enters = async (path: string) =>
-      !(await globs.excludesAllBelow(path)) && !(await kept?.excludesAllBelow(path));
-    const needsWalk = this.isInPlace || !isWholeAt(this.point);
-    const seen = new Set<FilePath>();
-    /** What the capture has left out is reported, also if nothing is there any more. */
-    const unmet = new Set(this.leftOut);
-    const takes = async (path: FilePath, isFirst: boolean): Promise<boolean> => {
-      if (seen.has(path)) return false;
-      onPath?.();
-      if (!(await selects(path))) return false;
-      unmet.delete(path);
-      if (isFirst && this.point) seen.add(path);
-      return true;
-    };
-    const walk = (isFirst: boolean) =>
-      this.ofAll(this.livePaths(scope.path, selects, enters, unnamed), (path) => takes(path, isFirst), false);
-    // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
-    if (needsWalk && !this.isInPlace) yield* walk(true);
-    if (this.point) yield* this.managed(scope.path, (path) => takes(path, this.isInPlace));
-    if (this.isInPlace) yield* walk(false);
-    for (const { path } of unnamed) unmet.delete(path);
-    for (const path of unmet)
-      if (await selects(path))
-        unnamed.push({
-          path: (path || ".") as FilePath,
-          held: { is: "unknown", why: this.uncaptured },
-          live: undefined,
-        });
-    yield* batchesOf(unnamed, BATCH);
+    const walk = new ScopeWalk(parts, this.directories, { scope, point, isInPlace, leftOut: this.leftOut, onPath });
+    yield* mapBatches(this.prepared(walk), (batch) => this.answersFor(batch));
   }
 
-  /** The paths of `tree` that have revisions. A whole snapshot has no other than those of the head tables. */
-  private async *managed(tree: FilePath | "", takes: Takes): AsyncGenerator<PastPath[]> {
-    const { snapshot, parts } = this;
-    if (!snapshot || !isWhole(snapshot)) return yield* this.ofAll(parts.managed.within(tree), takes, this.isInPlace);
-    for await (const window of new SnapshotStates(parts.archive, snapshot).within(tree, takes))
-      yield* mapBatches(batchesOf(window.keys(), BATCH), (paths) => this.of(paths, this.isInPlace, window));
+  /** Compares a window of paths with the head tables, and reads what a snapshot has of those that differ. */
+  private async *prepared(walk: ScopeWalk): AsyncGenerator<Prepared[]> {
+    const { parts, point, snapshot } = this;
+    const heads = this.isInPlace && (snapshot || point?.captures) ? new PackedHeads(parts) : undefined;
+    await heads?.prepare([point, undefined]);
+    for await (const window of rebatched(walk.runs(), WINDOW)) {
+      const seen: Node[] = [];
+      for (const each of window) {
+        const whole = snapshot ?? (await this.wholeOf(each.path));
+        if (!isObstacle(each) && whole && this.hasSeen(whole, each.path)) seen.push(each);
+      }
+      const valid = await heads?.validAt(seen, [point, undefined]);
+      const unchanged = valid && point && (await unchangedAmong(parts.volume, point, valid));
+      const open = seen.filter((node) => !unchanged?.has(node));
+      const rows = open.map(({ row }) => row);
+      const states = snapshot && (await new SnapshotStates(parts.archive, snapshot).of(open.map(pathOf), rows));
+      const batch: Prepared[] = [];
+      let unanswered = 0;
+      for (const found of window) {
+        const answer = isObstacle(found) ? unknownAt(found) : unchanged?.get(found);
+        if (!answer) unanswered += 1;
+        if (batch.push({ found, answer, states }) < PATHS_MAX && unanswered < BATCH) continue;
+        yield batch.splice(0);
+        unanswered = 0;
+        await yieldIfDue();
+      }
+      if (batch.length > 0) yield batch;
+    }
   }
 
-  private ofAll(list: AsyncIterable<FilePath>, takes: Takes, isHistoryFirst: boolean): AsyncGenerator<PastPath[]> {
-    const taken = async function* () {
-      for await (const path of list) if (await takes(path)) yield path;
-    };
-    return mapBatches(batchesOf(taken(), BATCH), (paths) => this.of(paths, isHistoryFirst));
+  private async answersFor(batch: readonly Prepared[]): Promise<PastPath[]> {
+    const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
+    const answers = new Map<Node | Obstacle, PastPath>();
+    for (const [isHistoryFirst, nodes] of Map.groupBy(open, ({ isManaged }) => this.isInPlace && isManaged))
+      for (const [at, answer] of (await this.of(nodes.map(pathOf), isHistoryFirst, batch[0]?.states)).entries())
+        answers.set(nodes[at]!, nodes[at]!.hasBelow ? { ...answer, hasBelow: true } : answer);
+    return batch.map(({ found, answer }) => answer ?? answers.get(found)!);
   }
 
   /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */
@@ -151,37 +145,6 @@ export class PastTree {
     const then = await this.thenOf(path).catch(ignoreUnknown);
     if (!then) onUnread?.();
     return await this.directory(path, live, then ?? NO_HISTORY, true);
-  }
-
-  /** Adds to `unnamed` what it cannot list. */
-  private async *livePaths(
-    tree: FilePath | "",
-    selects: (path: string) => Promise<boolean>,
-    enters: (directory: string) => Promise<boolean>,
-    unnamed: PastPath[],
-  ): AsyncGenerator<FilePath> {
-    const add = (path: string, held: Held) => unnamed.push({ path: path as FilePath, held, live: undefined });
-    try {
-      if (tree !== "") yield tree;
-      if (tree !== "" && (await this.directories.at(tree))?.type !== "directory") return;
-      for await (const found of this.parts.listing.entriesBelow(tree, true, new Uint8Array())) {
-        if (!isLeftOut(found)) {
-          yield found.path;
-          continue;
-        }
-        // Snapshots and the like belong to the file system.
-        if (this.isInPlace && isReserved(Buffer.from(found.name).toString())) continue;
-        const prefix = found.directory && `${found.directory}/`;
-        const path = `${prefix}${Buffer.from(found.name)}`;
-        if (found.isUnreadable) {
-          // The directory itself is reported if the state lacks it.
-          const isTold = this.leftOut.includes(path) && (await selects(path));
-          if (!isTold && (await enters(path))) add(path, { is: "unknown", why: UNREADABLE });
-        } else if (await selects(path)) add(path, { is: "unknown", why: `has a path that ${found.problem}` });
-      }
-    } catch (error) {
-      add(tree, { is: "unknown", why: "could not be listed", error });
-    }
   }
 
   /**
@@ -356,6 +319,12 @@ export class PastTree {
     return { ...plainOf(live), type: "directory", revision: made, timeMs, ...(rights && { rights }) };
   }
 }
+
+const unknownAt = ({ path, why, error }: Obstacle): PastPath => ({
+  path: path as FilePath,
+  held: { is: "unknown", why, error },
+  live: undefined,
+});
 
 /** Whether the service has made `revision` after a capture, so that it counts whatever that one saw. */
 const isWrittenSince = (revision: RevisionInfo | undefined, whole: Whole): boolean =>

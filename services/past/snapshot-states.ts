@@ -1,14 +1,13 @@
+import { fromRow, type Row } from "../history/heads/entry.js";
 import type { Archive } from "../history/store/archive.js";
-import { readWindow, WINDOW } from "../history/store/window.js";
+import { readWindow } from "../history/store/window.js";
 import { allOf } from "../model/each.js";
-import { yieldIfDue } from "../model/event-loop.js";
 import type { RevisionId } from "../model/loan.js";
 import type { FilePath } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Then } from "../read/query/timeline.js";
 import type { Head } from "../storage/protocol/heads.js";
-import type { ManagedPaths } from "./managed-paths.js";
 
 /** How many changes it goes back from a head. Beyond that, a search of the packs is faster (revision-at.ts). */
 const CHANGES_MAX = 4;
@@ -27,22 +26,13 @@ export class SnapshotStates {
     private readonly snapshot: Pick<Snapshot, "generation">,
   ) {}
 
-  /** Yields the packed paths at and below `tree` that `takes` wants, a window at a time, in the order of their bytes. */
-  async *within(tree: FilePath | "", takes: (path: FilePath) => Promise<boolean>): AsyncGenerator<States> {
-    await this.archive.refresh();
-    const heads: RevisionId[] = [];
-    for await (const head of this.archive.headsIn(tree)) {
-      if ((await takes(head.path)) && heads.push(head) === WINDOW) yield await this.from(heads.splice(0));
-      await yieldIfDue();
-    }
-    if (heads.length > 0) yield await this.from(heads);
-  }
-
-  /** For up to `WINDOW` paths. */
-  async of(paths: readonly FilePath[]): Promise<States> {
+  /** For up to `WINDOW` paths. `rows` are those of the head tables that the caller has read since the snapshot. */
+  async of(paths: readonly FilePath[], rows: readonly (Row | undefined)[] = []): Promise<States> {
     const { archive, snapshot } = this;
     if (archive.generation < snapshot.generation) await archive.refresh();
-    const heads = await allOf(paths.map((path) => archive.headOf(path).catch(() => null)));
+    const heads = await allOf(
+      paths.map(async (path, at) => (rows[at] ? fromRow(rows[at]) : await archive.headOf(path).catch(() => null))),
+    );
     const states = await this.from(heads.flatMap((head) => head ?? []));
     for (const [at, path] of paths.entries()) if (heads[at] === undefined) states.set(path, "none");
     return states;
@@ -76,12 +66,3 @@ export function thenIn(state: SnapshotState): Then | undefined {
   if (kind === "MAKE_DIRECTORY" && !captured) return undefined;
   return { revision: revisionsOf(path, state).at(-1), next: undefined, undated: undefined };
 }
-
-/** `ManagedPaths` for whole snapshots: the paths of the head tables. The last look must have found those snapshots. */
-export const packedPaths = (archive: Archive): Pick<ManagedPaths, "pager"> => ({
-  pager: async (tree) => async (after, count) => {
-    const paths: FilePath[] = [];
-    for await (const { path } of archive.headsIn(tree, after)) if (paths.push(path) === count) break;
-    return paths;
-  },
-});

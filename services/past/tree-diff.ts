@@ -1,25 +1,25 @@
 import { BackupError, PathNotFoundError } from "../errors/index.js";
-import { mapBatches } from "../model/batches.js";
+import { mapBatches, rebatched } from "../model/batches.js";
 import { sameBytes } from "../model/content.js";
-import { allOf, batchesOf } from "../model/each.js";
 import { sameDirectoryRights, sameMetadata } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
-import type { HeadEntry } from "../storage/journal/packed.js";
 import { isDenied } from "../volume/denied.js";
-import type { Stat } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { isObstacle, type Node, type Obstacle, pathOf } from "./directory-merge.js";
 import { OvertakenReadError } from "./errors.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
-import { statsOf } from "./live-stats.js";
+import { untouchedAmong } from "./live-stats.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastListing } from "./past-listing.js";
 import { PastTree } from "./past-tree.js";
 import { sideOf } from "./side.js";
 import { DENIED, type Entry, isEntry, type State, stateOf } from "./state.js";
 import { rightsOf } from "./stored-rights.js";
-import { isObstacle, type Node, type Obstacle, TreeWalk } from "./tree-walk.js";
+import { TreeWalk } from "./tree-walk.js";
 
+/** How many paths are compared at once by their head entries, and how many by their records. */
+const WALKED_MAX = 512;
 const BATCH = 128;
 
 export interface Difference {
@@ -62,6 +62,7 @@ export class TreeDiff {
   /** Yields batches, which may be empty. Throws PATH_NOT_FOUND for a path that is not live and has no history. */
   async *differences(): AsyncGenerator<Difference[]> {
     const { walk, parts } = this;
+    await this.heads.prepare(this.points);
     const top = await walk.nodeAt(walk.tree);
     const path = top.path as FilePath;
     if (!top.hasBelow && !(await parts.files.peekAnyway(path)) && !(await parts.revisions.head(path)))
@@ -70,15 +71,27 @@ export class TreeDiff {
       for (const each of await leftOutIn(walk.tree, point))
         if (this.reader.rights.mayRead(each)) this.leftOut.set(each, uncapturedAt(point));
     if (top.path !== "") yield (await this.compareAll([top])).filter((each) => each !== undefined);
-    if (walk.hasEntries(top)) yield* mapBatches(batchesOf(walk.below(top), BATCH), (batch) => this.compareAll(batch));
+    if (walk.hasEntries(top)) yield* mapBatches(this.candidates(top), (batch) => this.compareAll(batch));
     // These have no history, and are gone by now.
     yield [...this.leftOut].map(([path, why]) => ({ path, kind: "UNKNOWN", why }));
   }
 
+  /** The paths below `top` that may differ, in batches. An empty batch lets the results before it go out. */
+  private async *candidates(top: Node): AsyncGenerator<(Node | Obstacle)[]> {
+    for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
+      const same = await this.sameAmong(this.readable(walked));
+      const open = walked.filter((each) => isObstacle(each) || !same.has(each) || this.leftOut.has(each.path));
+      do yield open.splice(0, BATCH);
+      while (open.length > 0);
+    }
+  }
+
+  private readable(found: readonly (Node | Obstacle)[]): Node[] {
+    return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
+  }
+
   private async compareAll(batch: readonly (Node | Obstacle)[]): Promise<(Difference | undefined)[]> {
-    const nodes = await this.unsettled(
-      batch.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path)),
-    );
+    const nodes = this.readable(batch);
     const [bases, targets] = [await this.statesOf(nodes, this.points[0]), await this.statesOf(nodes, this.points[1])];
     const found = new Map<Node, Difference | undefined>();
     // One at a time: each may read a large file.
@@ -92,31 +105,18 @@ export class TreeDiff {
     });
   }
 
-  /** Leaves out the paths whose newest revision is that of both points, and that no other program has touched. */
-  private async unsettled(nodes: readonly Node[]): Promise<Node[]> {
-    const { heads, points } = this;
-    const isOfBoth = async (node: Node): Promise<HeadEntry | undefined> => {
-      const entry = await heads.entryOf(node.path);
-      // The service makes and removes parents without a revision.
-      if (!entry || (entry.type !== "directory" && node.hasBelow)) return undefined;
-      for (const point of points) if (point && !(await heads.isOf(entry, point))) return undefined;
-      return entry;
-    };
-    const entries = await allOf(nodes.map(isOfBoth));
-    if (points.every((point) => point?.snapshot)) return nodes.filter((_, at) => !entries[at]);
-    const open = new Map(nodes.map((node, at) => [node, entries[at]]));
-    // What a network volume shows at the first look may come from a cache.
-    if (this.parts.volume.kind === "local") {
-      const proving = nodes.filter((node) => node.live && open.get(node)?.ctimeNs);
-      const stats = await statsOf(this.parts.volume, proving.map(pathOf));
-      for (const [node, entry] of open)
-        if (entry?.type === "nothing" ? !node.live : entry && isSame(entry, stats.get(pathOf(node)))) open.delete(node);
-    }
+  /** The paths whose newest revision is that of both points, and that no other program has touched. */
+  private async sameAmong(nodes: readonly Node[]): Promise<Pick<ReadonlySet<Node>, "has">> {
+    const { parts, points } = this;
+    const heads = await this.heads.validAt(nodes, points);
+    if (points.every((point) => point?.snapshot)) return heads;
+    // At a time, the live entry also shows that no later record of the path is lost (I18).
+    const same = new Set((await untouchedAmong(parts.volume, heads, this.walk.isLive)).keys());
     // The entry of a file that the service wrote has no change time. The look that listings take decides then.
-    const written = [...open.keys()].filter((node) => node.live && open.get(node)?.sha256.length);
-    const lives = await this.parts.files.peekAll(written.map(pathOf)).catch(() => []);
-    for (const [at, node] of written.entries()) if (lives[at]?.revision === open.get(node)?.revision) open.delete(node);
-    return [...open.keys()];
+    const written = nodes.filter((node) => node.live && !same.has(node) && heads.get(node)?.sha256.length);
+    const lives = await parts.files.peekAll(written.map(pathOf)).catch(() => []);
+    for (const [at, node] of written.entries()) if (lives[at]?.revision === heads.get(node)?.revision) same.add(node);
+    return same;
   }
 
   private async statesOf(nodes: readonly Node[], point: Point | undefined): Promise<(State | undefined)[]> {
@@ -166,11 +166,6 @@ export class TreeDiff {
     return sameMetadata(older, newer) ? undefined : "ATTRIBUTES";
   }
 }
-
-const pathOf = ({ path }: Node): FilePath => path as FilePath;
-
-const isSame = (entry: HeadEntry, stat: Stat | undefined): boolean =>
-  stat?.inode === entry.inode && stat.ctimeNs === entry.ctimeNs && stat.mtimeNs === entry.mtimeNs;
 
 /** What was not recorded on one side is not compared. */
 function haveOtherRights({ directory: older }: Entry, { directory: newer }: Entry): boolean {

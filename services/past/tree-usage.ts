@@ -5,15 +5,16 @@ import { changeIn, externalOf } from "../history/packs/packed-change.js";
 import { mayName, sharesOf } from "../history/store/pack-shares.js";
 import { storeBytesOf } from "../history/usage.js";
 import { OvertakenError } from "../history/writers/new-pack.js";
+import { rebatched } from "../model/batches.js";
 import type { Content } from "../model/content.js";
-import { batchesOf } from "../model/each.js";
 import { forEachInSlices, sortedByInSlices } from "../model/event-loop.js";
 import { type FilePath, isWithin, parentOf } from "../model/path.js";
 import type { PathChange } from "../model/record.js";
 import { objectNameOf } from "../storage/objects/store.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { isObstacle, type Node } from "./directory-merge.js";
 import { statsOf } from "./live-stats.js";
-import { isObstacle, type Node, TreeWalk } from "./tree-walk.js";
+import { TreeWalk } from "./tree-walk.js";
 
 export const ROWS_MAX = 250_000;
 const BATCH = 125;
@@ -89,7 +90,7 @@ export class TreeUsage {
     };
     if (!top.live) return false;
     await add([top]);
-    for await (const batch of batchesOf(walk.below(top), BATCH)) {
+    for await (const batch of rebatched(walk.below(top), BATCH)) {
       this.leftOut += batch.filter(isObstacle).length;
       await add(batch.filter((each): each is Node => !isObstacle(each) && this.shows(each.path)));
     }

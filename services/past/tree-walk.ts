@@ -1,43 +1,20 @@
 import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
-import { keyOf } from "../history/heads/entry.js";
-import { byText, yieldIfDue } from "../model/event-loop.js";
-import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../model/path.js";
+import { type FilePath, isReserved, problemOfPath } from "../model/path.js";
 import { isWhole } from "../model/snapshot.js";
-import { isLeftOut, type LeftOut, type ListedPath } from "../read/query/listing.js";
+import { isLeftOut, type LeftOut } from "../read/query/listing.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point } from "../read/query/timeline.js";
 import type { TreeGlobs } from "../read/query/tree-globs.js";
 import { isDenied } from "../volume/denied.js";
-import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { isObstacle, liveNode, mergeDirectory, type Node, type Obstacle } from "./directory-merge.js";
+import { managedPager, packedPager } from "./known-pages.js";
 import { KnownPaths } from "./known-paths.js";
 import { isWholeAt } from "./lacking.js";
 import { statOf } from "./live-stats.js";
-import { packedPaths } from "./snapshot-states.js";
 
 const NO_NAME = Buffer.alloc(0);
-
-/** A path that is live, has revisions, or lies above one that has. */
-export interface Node {
-  readonly path: FilePath | "";
-  /** The type of the live entry; undefined for none, and in a walk without the live tree. */
-  readonly live: EntryType | undefined;
-  /** Whether a path below it has revisions. */
-  readonly hasBelow: boolean;
-}
-
-/** A part of the live tree that no walk can enter. */
-export interface Obstacle {
-  /** For people. */
-  readonly path: string;
-  /** Follows the path in a sentence. */
-  readonly why: string;
-  /** The bytes of the path of an entry whose name is not valid; undefined for a directory that cannot be listed. */
-  readonly bytes?: Buffer;
-}
-
-export const isObstacle = (found: Node | Obstacle): found is Obstacle => "why" in found;
 
 /** An entry of a directory. `inside` is set for the one in which the page before has ended: it has the rest of that place. */
 export interface Child {
@@ -52,7 +29,8 @@ export interface Child {
 export class TreeWalk {
   private readonly known: KnownPaths | undefined;
   private readonly scopes: readonly TreeGlobs[];
-  private readonly isLive: boolean;
+  /** Whether it lists the live tree. */
+  readonly isLive: boolean;
 
   constructor(
     private readonly parts: PastDependencies,
@@ -65,17 +43,17 @@ export class TreeWalk {
     private readonly listingId?: string,
   ) {
     const isPacked = points.every((point) => isWhole(point?.snapshot));
-    const paths = isPacked ? packedPaths(parts.archive) : parts.managed;
-    this.known = points.length > 0 ? new KnownPaths(paths, tree) : undefined;
+    const openPager = () => (isPacked ? packedPager(parts.archive, tree) : managedPager(parts, tree));
+    this.known = points.length > 0 ? new KnownPaths(openPager) : undefined;
     this.scopes = points.flatMap((point) => (point?.snapshot?.exclude.length ? globsOf(point.snapshot) : []));
     this.isLive = points.length === 0 || points.some((point) => !isWholeAt(point));
   }
 
   /** The node of the tree itself, or of a path in it. */
   async nodeAt(path: FilePath | ""): Promise<Node> {
-    if (path === "") return { path, live: this.isLive ? "directory" : undefined, hasBelow: true };
+    if (path === "") return { path, live: this.isLive ? "directory" : undefined, hasBelow: true, isManaged: false };
     const stat = this.isLive ? await statOf(this.parts.volume, path) : undefined;
-    return { path, live: stat?.type, hasBelow: (await this.known?.hasBelow(path)) ?? false };
+    return { path, live: stat?.type, hasBelow: (await this.known?.hasBelow(path)) ?? false, isManaged: true };
   }
 
   /** Whether the caller may see anything below `node`. */
@@ -83,51 +61,74 @@ export class TreeWalk {
     return (hasBelow || live === "directory") && this.reader.rights.mayReadIn(path);
   }
 
-  /** All below `directory`, each directory right before its entries. `place` is as in `children`. */
-  async *below(directory: Node, place: readonly Buffer[] = []): AsyncGenerator<Node | Obstacle> {
-    for await (const { found, inside } of this.children(directory, place)) {
-      if (!inside) yield found;
-      if (!isObstacle(found) && this.hasEntries(found)) yield* this.below(found, inside);
+  /**
+   * All below `directory` in runs, each directory right before its entries. `place` is as in `children`. It leaves out
+   * the entries of the directories that `enters` refuses.
+   */
+  async *below(
+    directory: Node,
+    place: readonly Buffer[] = [],
+    enters: (directory: Node) => boolean = () => true,
+  ): AsyncGenerator<(Node | Obstacle)[]> {
+    const resumed = await this.resumedIn(directory, place);
+    if (resumed && enters(resumed) && this.hasEntries(resumed)) yield* this.below(resumed, place.slice(1), enters);
+    for await (const entries of this.entriesIn(directory, place[0])) {
+      const run: (Node | Obstacle)[] = [];
+      for (const found of entries) {
+        run.push(found);
+        if (isObstacle(found) || !this.hasEntries(found) || !enters(found)) continue;
+        yield run.splice(0);
+        yield* this.below(found, [], enters);
+      }
+      yield run;
     }
   }
 
   /** The entries of `directory` behind a place, which is given by the names that lead there. */
-  async *children(directory: Node, [after = NO_NAME, ...inside]: readonly Buffer[] = []): AsyncGenerator<Child> {
-    const prefix = directory.path === "" ? "" : `${directory.path}/`;
-    const first = `${prefix}${after}` as FilePath;
-    if (inside.length > 0 && isUtf8(after) && !problemOfPath(first) && (await this.selects(first, true)))
-      yield { found: await this.nodeAt(first), inside };
-    const lives = this.liveIn(directory, Buffer.concat([Buffer.from(prefix), after]));
-    const knowns = directory.hasBelow ? this.known?.namesIn(directory.path, after) : undefined;
-    let [live, known] = [(await lives.next()).value, (await knowns?.next())?.value];
-    while (live || known) {
-      await yieldIfDue();
+  async *children(directory: Node, place: readonly Buffer[] = []): AsyncGenerator<Child> {
+    const resumed = await this.resumedIn(directory, place);
+    if (resumed) yield { found: resumed, inside: place.slice(1) };
+    for await (const entries of this.entriesIn(directory, place[0])) for (const found of entries) yield { found };
+  }
+
+  /** The entry of `directory` below which the page before has ended. */
+  private async resumedIn(directory: Node, [name = NO_NAME, ...inside]: readonly Buffer[]): Promise<Node | undefined> {
+    const path = `${prefixOf(directory.path)}${name}` as FilePath;
+    const isInside = inside.length > 0 && isUtf8(name) && !problemOfPath(path) && (await this.selects(path, true));
+    return isInside ? await this.nodeAt(path) : undefined;
+  }
+
+  private async *entriesIn(
+    { path, live, hasBelow }: Node,
+    after: Buffer = NO_NAME,
+  ): AsyncGenerator<(Node | Obstacle)[]> {
+    const lives = live === "directory" ? this.liveIn(path, after) : undefined;
+    for await (const entries of mergeDirectory(lives, hasBelow ? this.known?.entriesIn(path, after) : undefined)) {
       this.reader.signal.throwIfAborted();
-      const order = !live ? 1 : !known ? -1 : byText(live.key, keyOf(known.name));
-      let found: Node | Obstacle = live?.found as Node | Obstacle;
-      if (order >= 0) {
-        const type = order === 0 && !isObstacle(found) ? found.live : undefined;
-        found = { path: (prefix + known.name) as FilePath, live: type, hasBelow: known.hasBelow };
-      }
-      if (isObstacle(found) || this.scopes.length === 0 || (await this.selects(found.path, isDirectory(found))))
-        yield { found };
-      if (order <= 0) live = (await lives.next()).value;
-      if (order >= 0) known = (await knowns?.next())?.value;
+      const run: (Node | Obstacle)[] = [];
+      for (const found of entries)
+        if (this.scopes.length === 0 || isObstacle(found) || (await this.selects(found.path, isDirectory(found))))
+          run.push(found);
+      yield run;
     }
   }
 
-  private async *liveIn({ path, live }: Node, after: Buffer): AsyncGenerator<{ key: string; found: Node | Obstacle }> {
-    if (live !== "directory") return;
+  private async *liveIn(path: FilePath | "", afterName: Buffer): AsyncGenerator<(Node | Obstacle)[]> {
+    const after = Buffer.concat([Buffer.from(prefixOf(path)), afterName]);
     try {
-      for await (const each of this.parts.listing.entriesBelow(path, false, after, this.listingId))
-        if (!isLeftOut(each)) yield { key: keyOf(baseNameOf(each.path)), found: nodeOf(each) };
-        else if (await this.shows(each)) yield { key: Buffer.from(each.name).toString("latin1"), found: unnamed(each) };
+      for await (const listed of this.parts.listing.runsBelow(path, false, after, this.listingId)) {
+        const run: (Node | Obstacle)[] = [];
+        for (const each of listed)
+          if (!isLeftOut(each)) run.push(liveNode(each.path, each.type));
+          else if (await this.shows(each)) run.push(unnamed(each));
+        yield run;
+      }
     } catch (error) {
       // It has gone meanwhile.
       if (error instanceof PathNotFoundError || error instanceof PathNotPlainError) return;
       if (!isDenied(error)) throw error;
       const why = "is a directory that the service may not list";
-      if (this.reader.rights.mayRead(path)) yield { key: "", found: { path, why } };
+      if (this.reader.rights.mayRead(path)) yield [{ path, why }];
     }
   }
 
@@ -146,11 +147,10 @@ export class TreeWalk {
 
 const isDirectory = ({ live, hasBelow }: Node): boolean => hasBelow || live === "directory";
 
-const nodeOf = ({ path, type }: Exclude<ListedPath, LeftOut>): Node => ({ path, live: type, hasBelow: false });
+const prefixOf = (directory: string): string => directory && `${directory}/`;
 
 function unnamed({ directory, name, problem }: LeftOut): Obstacle {
-  const prefix = directory === "" ? "" : `${directory}/`;
-  const bytes = Buffer.concat([Buffer.from(prefix), name]);
+  const bytes = Buffer.concat([Buffer.from(prefixOf(directory)), name]);
   return { path: bytes.toString(), why: `has no history, because its path ${problem}`, bytes };
 }
 

@@ -1,7 +1,7 @@
 import { ArgumentInvalidError, PathNotPlainError } from "../errors/index.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
-import { ancestorsOf, type FilePath, parentOf, problemOfPath } from "../model/path.js";
+import { type FilePath, isBelow, problemOfPath } from "../model/path.js";
 import type { SourceRevision } from "../past/held.js";
 import type { PastPath, PastTree } from "../past/past-tree.js";
 import { isDatabaseLog } from "./database-logs.js";
@@ -33,8 +33,10 @@ export interface Selected {
 
 /** Turns what the paths of a restore held at the point into what their targets should become. */
 export class Selection {
-  /** The directories of missing entries, and the files whose place a directory has taken. See `withoutCovered`. */
-  private readonly wanted = { directories: new Set<FilePath>(), files: new Set<FilePath>() };
+  /** The last file without a revision that is as it was. It is selected only if history has an entry below it. */
+  private lastAsThen: Selected | undefined;
+  /** The last file of the point whose place a directory has taken. All that is below it is selected. */
+  private replacedFile: FilePath | undefined;
   /** The files that did not exist at the point, and stay. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
   /** With `makeRoom`: the paths that have revisions, and hold nothing both at the point and now. */
@@ -56,33 +58,37 @@ export class Selection {
         let selected = this.select(each);
         if (!selected) continue;
         if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
-        if (!selected.isAsThen) this.noteRivals(selected);
-        // A plan is held in memory, and a volume may have millions of files that the service never changed.
-        if (!selected.isAsThen || each.live?.externallyChanged || this.hasRival(each)) batch.push(selected);
-        else if (hasContent(selected.source?.type)) untouched ??= selected;
+        if (!selected.isAsThen) batch.push(...this.rivalsOf(selected), selected);
+        else if (each.live?.externallyChanged || this.isBelowReplaced(each.path)) batch.push(selected);
+        // A volume may have millions of files that the service never changed. They get no step.
+        else if (hasContent(selected.source?.type)) {
+          untouched ??= selected;
+          this.lastAsThen = selected;
+        }
       }
       isEmpty &&= batch.length === 0;
-      if (batch.length > 0) yield batch;
+      if (batch.length + this.vanished.length > 0) yield batch;
     }
     // An empty plan would say that nothing was there.
     if (isEmpty && untouched) yield [untouched];
   }
 
-  private noteRivals({ target, source, found }: Selected): void {
-    const { directories, files } = this.wanted;
-    if (!source || !found) return;
-    if (hasContent(source.type) && found.live?.type === "directory") files.add(target);
-    if (!found.live && !directories.has(parentOf(target) as FilePath))
-      for (const directory of ancestorsOf(target)) directories.add(directory);
+  /**
+   * A path cannot have been a file and a parent at once. `withoutCovered` needs both entries to choose one, so this
+   * returns a file above `selected` that was passed over. Each path comes right before those below it.
+   */
+  private rivalsOf({ target, source, found }: Selected): Selected[] {
+    if (!source || !found) return [];
+    if (hasContent(source.type) && found.live?.type === "directory" && !this.isBelowReplaced(target))
+      this.replacedFile = target;
+    const file = this.lastAsThen;
+    if (found.live || !file || !isBelow(target, file.target)) return [];
+    this.lastAsThen = undefined;
+    return [file];
   }
 
-  /** Whether a revision contradicts the entry at `path`. Paths with revisions are selected first. */
-  private hasRival({ path, live }: PastPath): boolean {
-    const { directories, files } = this.wanted;
-    return (
-      (hasContent(live?.type) && directories.has(path)) ||
-      (files.size > 0 && ancestorsOf(path).some((each) => files.has(each)))
-    );
+  private isBelowReplaced(path: FilePath): boolean {
+    return this.replacedFile !== undefined && isBelow(path, this.replacedFile);
   }
 
   /** Undefined when the target stays as it is, without a word. */

@@ -13,6 +13,7 @@ export function selectionOf(core: Core, request: Omit<RestoreRequest, "overwrite
   const managed = new ManagedPaths(core.index, core.tails, revisions);
   const parts = {
     archive: core.archive,
+    journals: core.journals,
     volume,
     files,
     listing,

@@ -23,6 +23,9 @@ export interface Row {
 export const keyOf = (path: string): string =>
   Buffer.byteLength(path) === path.length ? path : Buffer.from(path).toString("latin1");
 
+export const pathOfKey = (key: string): FilePath =>
+  (Buffer.byteLength(key) === key.length ? key : Buffer.from(key, "latin1").toString()) as FilePath;
+
 export const byKey = (left: Pick<Row, "key">, right: Pick<Row, "key">): number =>
   left.key < right.key ? -1 : Number(left.key > right.key);
 
@@ -58,7 +61,7 @@ export function fromRow({ key, value }: Row): HeadEntry {
   const timeMs = value.readDoubleLE(17);
   const ctimeNs = readTime(value, 61);
   return {
-    path: Buffer.from(key, "latin1").toString() as FilePath,
+    path: pathOfKey(key),
     type,
     dueMs: value.readDoubleLE(1),
     revision: value.readDoubleLE(9),

@@ -5,7 +5,7 @@ import type { Manifests } from "../manifest/manifests.js";
 import { isPackDamage } from "../packs/failures.js";
 import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row } from "./entry.js";
+import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row, toRow } from "./entry.js";
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
 import { merged } from "./merged.js";
 import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
@@ -56,11 +56,16 @@ export class HeadTables {
 
   /** The entries of `tree` and all below it, in the order of their bytes, from behind the path `after`. */
   async *within(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadEntry> {
+    for await (const rows of this.rowsWithin(manifest, tree, after, scan)) for (const row of rows) yield fromRow(row);
+  }
+
+  /** The same in runs, and not decoded. A run may be empty. */
+  async *rowsWithin(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<Row[]> {
     const treeKey = keyOf(tree);
     const afterKey = keyOf(after);
     // Names such as `tree.old` sort between a tree and its files.
     const own = treeKey > afterKey && (await this.find(manifest, tree as FilePath));
-    if (own) yield own;
+    if (own) yield [toRow(own)];
     const [firstKey, toKey] = tree === "" ? ["", END_KEY] : [`${treeKey}/`, `${treeKey}0`];
     let fromKey = afterKey < firstKey ? firstKey : `${afterKey}\0`;
     for (let asksPacks = !manifest.heads; fromKey < toKey; asksPacks = true) {
@@ -74,7 +79,7 @@ export class HeadTables {
         : merged(tables.map((table) => this.reader.scan(table, range)));
       try {
         for await (const some of rows) {
-          for (const row of some) if (!isForgotten(row)) yield fromRow(row);
+          yield some.filter((row) => !isForgotten(row));
           fromKey = `${some.at(-1)!.key}\0`;
         }
         return;

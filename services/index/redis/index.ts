@@ -274,9 +274,9 @@ export class Index {
 
   /**
    * Returns up to `count` paths after `after` that start with `prefix`, a directory with its slash, in byte order.
-   * Throws INDEX_UNAVAILABLE when some may be missing.
+   * Throws INDEX_UNAVAILABLE when some may be missing. Without `withPacked`, the caller adds the head tables.
    */
-  async paths(prefix: string, after: string, count: number): Promise<FilePath[]> {
+  async paths(prefix: string, after: string, count: number, withPacked = true): Promise<FilePath[]> {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
@@ -287,7 +287,7 @@ export class Index {
       throw new IndexUnavailableError();
     });
     // After Redis: a path that has left it meanwhile was packed before.
-    const packed = await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count);
+    const packed = withPacked ? await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count) : [];
     return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);
   }
 

@@ -12,6 +12,7 @@ import {
 import { liveHardLinkId } from "../../model/hard-link.js";
 import { hasContent } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
 import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
@@ -97,27 +98,8 @@ export class Files {
   private async byEntry(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
     if (typeof baton !== "object" || !baton.isCold) return undefined;
     const entry = await this.heads.packed.headOf(path).catch(ignoreDamage);
-    if (entry?.type !== "file" || entry.operation !== baton.last || entry.ctimeNs === 0n) return undefined;
-    const { operation, revision, sha256, inode, sizeBytes, mtimeNs, ctimeNs } = entry;
-    if (inode !== stat.inode || sizeBytes !== stat.sizeBytes || mtimeNs !== stat.mtimeNs || ctimeNs !== stat.ctimeNs)
-      return undefined;
-    const { mode, owner } = stat;
-    return {
-      path,
-      type: "file",
-      sizeBytes,
-      mode,
-      mtimeNs,
-      owner,
-      etag: etagOf(operation),
-      revision,
-      operation,
-      sha256,
-      externallyChanged: false,
-      isUntouched: true,
-      hardLinkId: liveHardLinkId(stat),
-      isUnsteady: entry.isUnsteady,
-    };
+    const isHead = entry?.type === "file" && entry.operation === baton.last;
+    return isHead && isUntouched(entry, stat) ? untouchedFile(entry, stat) : undefined;
   }
 
   /**
@@ -125,9 +107,9 @@ export class Files {
    * the whole file.
    */
   async verified(info: FileInfo): Promise<FileInfo | undefined> {
-    const { type, operation, revision, isUntouched } = info;
+    const { type, operation, revision } = info;
     const path = info.path as FilePath;
-    if (type !== "file" || !operation || isUntouched) return info;
+    if (type !== "file" || !operation || info.isUntouched) return info;
     const head = await this.heads.headAt(path, operation, revision).catch(ignoreDamage);
     const found = await unless(["ENOENT", "ENOTDIR"], this.volume.find(path)).catch(ignoreNotPlain);
     await using live = found?.live;
@@ -242,6 +224,32 @@ export class Files {
     };
   }
 }
+
+/** Whether nothing has changed a live entry since a capture found it to be `head`. */
+export const isUntouched = (head: HeadEntry, stat: Stat): boolean =>
+  head.ctimeNs !== 0n &&
+  head.ctimeNs === stat.ctimeNs &&
+  head.inode === stat.inode &&
+  head.mtimeNs === stat.mtimeNs &&
+  (head.type !== "file" || head.sizeBytes === stat.sizeBytes);
+
+/** Describes a file for which `isUntouched` holds. */
+export const untouchedFile = ({ path, operation, revision, sha256, isUnsteady }: HeadEntry, stat: Stat): FileInfo => ({
+  path,
+  type: "file",
+  sizeBytes: stat.sizeBytes,
+  mode: stat.mode,
+  mtimeNs: stat.mtimeNs,
+  owner: stat.owner,
+  etag: etagOf(operation),
+  revision,
+  operation,
+  sha256,
+  externallyChanged: false,
+  isUntouched: true,
+  hardLinkId: liveHardLinkId(stat),
+  isUnsteady,
+});
 
 const directory: Omit<FileInfo, "path"> = {
   type: "directory",

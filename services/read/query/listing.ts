@@ -76,11 +76,11 @@ export class Listing {
   }
 
   /** The same, several at a time. */
-  private runsBelow(
+  runsBelow(
     directory: FilePath | "",
     recursive: boolean,
     after: Uint8Array,
-    id: string | undefined,
+    id?: string,
   ): AsyncGenerator<ListedPath[]> {
     const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
     return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true, id);

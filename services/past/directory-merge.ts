@@ -1,0 +1,102 @@
+/** Merges the live entries of one directory with those that history has in it. Each walk of the past does this. */
+import { keyOf, type Row } from "../history/heads/entry.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
+import type { FilePath } from "../model/path.js";
+import type { EntryType } from "../volume/volume.js";
+import type { KnownEntry } from "./known-paths.js";
+
+/** A path that is live, has revisions, or lies above one that has. */
+export interface Node {
+  readonly path: FilePath | "";
+  /** The type of the live entry; undefined for none, and in a walk without the live tree. */
+  readonly live: EntryType | undefined;
+  /** Whether a path below it has revisions. */
+  readonly hasBelow: boolean;
+  /** Whether the path itself may have revisions. */
+  readonly isManaged: boolean;
+  /** Its row of the head tables, if the walk has come by one. */
+  readonly row?: Row | undefined;
+}
+
+/** A part of the tree that no walk can enter. */
+export interface Obstacle {
+  /** For people. */
+  readonly path: string;
+  /** Follows the path in a sentence. */
+  readonly why: string;
+  /** The bytes of the path of an entry whose name is not valid; undefined for a directory that cannot be listed. */
+  readonly bytes?: Buffer;
+  /** Set if a failure is the cause. */
+  readonly error?: unknown;
+}
+
+export const isObstacle = (found: Node | Obstacle): found is Obstacle => "why" in found;
+
+export const pathOf = ({ path }: Node): FilePath => path as FilePath;
+
+export const liveNode = (path: FilePath, live: EntryType): Node => ({
+  path,
+  live,
+  hasBelow: false,
+  isManaged: false,
+  row: undefined,
+});
+
+/**
+ * Both inputs are runs, sorted by name, and so is the output. The live directory is asked first. Neither input is asked
+ * for more before the caller has taken all that could be merged.
+ */
+export async function* mergeDirectory(
+  lives: AsyncIterator<readonly (Node | Obstacle)[]> | undefined,
+  knowns: AsyncIterator<readonly KnownEntry[]> | undefined,
+): AsyncGenerator<(Node | Obstacle)[]> {
+  const [live, known] = [new Cursor(lives), new Cursor(knowns)];
+  for (;;) {
+    await live.fill();
+    await known.fill();
+    const run: (Node | Obstacle)[] = [];
+    while (!live.needsFill && !known.needsFill && (live.item || known.item)) {
+      const order = !live.item ? 1 : !known.item ? -1 : compare(live.item, known.item);
+      const found = order <= 0 ? live.take() : undefined;
+      run.push(order >= 0 ? joined(found, known.take()) : found!);
+    }
+    if (run.length === 0) return;
+    yield run;
+    await yieldIfDue();
+  }
+}
+
+const compare = ({ path }: Node | Obstacle, known: KnownEntry): number =>
+  path === known.path ? 0 : byText(keyOf(path), known.key);
+
+function joined(found: Node | Obstacle | undefined, { path, hasBelow, isManaged, row }: KnownEntry): Node {
+  return { path, live: found && !isObstacle(found) ? found.live : undefined, hasBelow, isManaged, row };
+}
+
+class Cursor<Item> {
+  private run: readonly Item[] = [];
+  private at = 0;
+
+  constructor(private source: AsyncIterator<readonly Item[]> | undefined) {}
+
+  get item(): Item | undefined {
+    return this.run[this.at];
+  }
+
+  get needsFill(): boolean {
+    return this.at === this.run.length && this.source !== undefined;
+  }
+
+  take(): Item {
+    return this.run[this.at++]!;
+  }
+
+  async fill(): Promise<void> {
+    while (this.needsFill) {
+      const next = await this.source!.next();
+      if (next.done) this.source = undefined;
+      this.run = next.done ? [] : next.value;
+      this.at = 0;
+    }
+  }
+}
