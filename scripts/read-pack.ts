@@ -76,14 +76,15 @@ function openPack(file: string, trailerSha256: string | undefined, secrets: Buff
   check(!trailerSha256 || hash("sha256", trailer) === trailerSha256, "its trailer is damaged");
   const directory = read(Number(trailer.readBigUInt64LE(0)), trailer.readUInt32LE(8));
   check(hash("sha256", Buffer.concat([header, directory])) === trailer.toString("hex", 16, 48), "it is damaged");
-  check(header.readUInt16LE(8) === 1 && header.readUInt16LE(10) <= 1, "it has a newer format");
+  check(header.readUInt16LE(8) === 1 && header.readUInt16LE(10) <= 3, "it has a newer format");
   const derive = (secret: Buffer, salt: Buffer | "", info: string, length: number) =>
     Buffer.from(hkdfSync("sha256", secret, salt, info, length));
   const secret = secrets.find((each) => derive(each, "", "safefile key id", 4).equals(header.subarray(12, 16)));
-  check(header[10] === 0 || secret, "it is encrypted; give --key-file with its key");
+  const isEncrypted = (header.readUInt16LE(10) & 1) !== 0;
+  check(!isEncrypted || secret, "it is encrypted; give --key-file with its key");
   const unseal = (block: Buffer, number: number): Buffer => {
     let stored = block.subarray(16);
-    if (header[10] === 1 && secret) {
+    if (isEncrypted && secret) {
       const nonce = Buffer.alloc(12);
       nonce.writeUInt32LE(number);
       const cipher = createDecipheriv(

@@ -5,7 +5,7 @@ import { Emitter } from "../model/emitter.js";
 import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
-import { beginExactTrees } from "../old-formats/exact-trees.js";
+import { beginFeature, beginPathOrderIfDue } from "../old-formats/features.js";
 import { firstPolicies, upgradeTo2 } from "../old-formats/upgrade-to-2.js";
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { Upgrades } from "../old-formats/upgrades.js";
@@ -318,7 +318,7 @@ export class History {
    * `exact-trees`. While such a version runs, it throws OlderReplicaError: "`what` needs the feature …".
    */
   requireExactTrees(what: string, signal?: AbortSignal): Promise<void> {
-    return beginExactTrees(this.dependencies, what, () => this.upgrade(signal));
+    return beginFeature(this.dependencies, "exactTrees", what, () => this.upgrade(signal));
   }
 
   /** The same for work that can do without the feature. False while an older version runs. */
@@ -363,6 +363,8 @@ export class History {
     const { dependencies } = this;
     return dependencies.scheduler.run(task, signal, async () => {
       await upgradeTo2(dependencies);
+      // The other tasks also run for dry runs and repairs, which must leave the format as it is.
+      if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
       await dependencies.time.look();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });

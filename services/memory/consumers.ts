@@ -50,7 +50,7 @@ export const CACHES = {
   packDirectories: { what: "directories of packs", ...inBytes, limit: 64 * MIB },
   // Contents and tables have a cache each, so that one large download does not push out all tables.
   packContents: { what: "blocks of contents", ...inBytes, limit: 16 * MIB },
-  packTables: { what: "blocks of records", ...inBytes, limit: 8 * MIB },
+  packTables: { what: "blocks of records", ...inBytes, limit: 16 * MIB },
   headSections: { what: "sections of head tables", ...inBytes, limit: 12 * MIB },
   headLeaves: { what: "leaves of head tables", ...inBytes, limit: 2 * MIB },
   receiptTimes: { what: "times of receipts, for the log", ...per("block", 200, 60 * MINUTE_MS), limit: 100_000 },

@@ -35,15 +35,18 @@ export type Capability =
   | "carriedMoves"
   /** An older version expects all revisions in Redis. */
   | "boundedIndex"
-  /** Not granted by format 3, but by the feature of that name, which begins at its first use (exact-trees.ts). */
-  | "exactTrees";
+  | Feature;
+
+/** Not granted by format 3, but by the feature of that name, which begins at its first use (features.ts). */
+export type Feature = "exactTrees" | "pathOrder";
 
 export const formatAllows = ({ version }: { readonly version: number }, _: OfFormat): boolean => version >= 3;
 
 export const allows = (
-  { format, exactTrees }: { readonly format?: 3 | undefined; readonly exactTrees?: true | undefined },
+  manifest: { readonly format?: 3 | undefined } & { readonly [Name in Feature]?: true | undefined },
   capability: Capability,
-): boolean => (capability === "exactTrees" ? exactTrees === true : format === 3);
+): boolean =>
+  capability === "exactTrees" || capability === "pathOrder" ? manifest[capability] === true : manifest.format === 3;
 
 /** The last mark: all that came before closed cuts is packed, and a path needs no baton. */
 export const hasColdPaths = ({ epochFloor }: { readonly epochFloor?: number | undefined }): boolean =>

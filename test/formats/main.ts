@@ -1,6 +1,6 @@
 /**
  * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [KIND]`, as root. KIND is
- * `first`, `exact-trees`, or `history-root` for an archive with the directories `tree` and `history`.
+ * `first`, `exact-trees`, `path-order`, or `history-root` for an archive with the directories `tree` and `history`.
  * With `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
  */
 import assert from "node:assert/strict";
@@ -16,6 +16,7 @@ import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
 import { CONTENTS, LOG } from "./contents.js";
 import { fillExactTrees } from "./exact-trees.js";
+import { beginPathOrder } from "./path-order.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
 const ELSEWHERE = `hostname fixture && cat /proc/sys/kernel/random/uuid > boot &&
@@ -34,7 +35,8 @@ try {
   const config = main ? { volumeKind } : { volumeKind, compactMs: 1000 };
   const replica = await startReplica({ cleanup, volume, redis, under, config, ...(main && { main }) });
   const { client } = connect(cleanup, replica);
-  if (version === "exact-trees" || version === "history-root") await fillExactTrees(client, volume);
+  if (version && !main) await fillExactTrees(client, volume);
+  if (version === "path-order") await beginPathOrder(volume);
   const changes = Object.entries(CONTENTS).flatMap(([path, texts]) => texts.map((text) => ({ path, text })));
   for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part));
   for (const [at, { path, text }] of changes.entries()) {

@@ -12,7 +12,7 @@ import { Judgement, type JudgementDependencies, loadTally, overlaps, type Watche
 import { asNeededBy, precautionsOf } from "./precautions.js";
 import type { Screen } from "./screen.js";
 
-interface LookoutRequest extends Omit<CaptureRequest, "found" | "screen"> {
+interface LookoutRequest extends Omit<CaptureRequest, "found" | "hasContents" | "screen"> {
   /** Called before the first byte is stored. */
   readonly onEstimate?: ((estimate: CaptureEstimate) => Promise<void>) | undefined;
 }
@@ -52,7 +52,8 @@ export class Lookout {
       if (item.state === "left out") leftOut.set(fingerprintOf(item.path));
       request.onItem?.(item);
     };
-    const summary = await captures.capture({ ...request, found: estimate?.found, screen: screen?.check, onItem });
+    const { found, hasContents } = estimate ?? {};
+    const summary = await captures.capture({ ...request, found, hasContents, screen: screen?.check, onItem });
     if (ruling) for (const each of ruling.watched) await this.settle(each, request, ruling, leftOut).catch(unlessFull);
     return summary;
   }
@@ -108,6 +109,8 @@ export class Lookout {
     const known = () => history.manifests.known.manifest.snapshots ?? [];
     if (!versions.get(path) && precautionsOf(known(), path).length === 0) return;
     const tally = await loadTally(this.dependencies, watched);
+    // The end of a capture copies the table of losses.
+    using _drawn = memory.draw("judgement", 2 * tally.size);
     // Another capture has added losses meanwhile, and settles them itself.
     if (tally.version !== versions.get(path)) return;
     const hasSeenAll = exclude.every((each) => watched.exclude.includes(each));

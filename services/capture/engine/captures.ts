@@ -129,6 +129,7 @@ export class Captures {
         else if (item.walked) found.unchanged += 1;
       if (found.items.length > FOUND_MAX) found = undefined;
     }
-    return { entries, sizeBytes, freeBytes: await freeBytesOf(dependencies.volume), found };
+    const hasContents = sizeBytes > entries * PATH_BYTES;
+    return { entries, hasContents, sizeBytes, freeBytes: await freeBytesOf(dependencies.volume), found };
   }
 }

@@ -47,7 +47,7 @@ export class Lenders implements AsyncDisposable {
 
   /** Undefined if there is none. It may look at the entry again, and change its verdict. */
   async of(item: Item): Promise<Lent | undefined> {
-    if (item.verdict === "differs" && item.head?.type === "file" && !fileOf(item))
+    if (item.verdict === "differs" && item.head?.type === "file" && !fileOf(item) && this.request.hasContents !== false)
       await this.optional(this.twins.expect(item.head.sizeBytes));
     const found = fileOf(item);
     if (found && !found.bytes && item.head && this.mayCool) await this.cool(item);

@@ -32,6 +32,8 @@ export interface CaptureRequest extends CaptureScope {
   readonly underLock?: LeaseId | undefined;
   /** From an estimate of the same scope, in the place of a walk. The capture uses it up. */
   readonly found?: Found | undefined;
+  /** From such an estimate, too. */
+  readonly hasContents?: boolean | undefined;
   /** May change the verdict of an entry. It is called before the entry is examined, and again afterwards. */
   readonly screen?: ((item: Item) => void) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
@@ -82,6 +84,8 @@ export interface CaptureEstimate {
   readonly found?: Found | undefined;
   /** The entries that may need a revision. */
   readonly entries: number;
+  /** Whether any of those is a file with bytes. If not, no deleted file can have a new name that needs its bytes. */
+  readonly hasContents: boolean;
   /** The most room that they take: compression, holes and equal contents make it less. */
   readonly sizeBytes: number;
   /** The room that a capture may use. Infinite where the volume does not tell. */

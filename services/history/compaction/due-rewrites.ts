@@ -2,7 +2,7 @@ import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
 import type { RetentionPlan } from "../retention/plan.js";
 import { hasExpired } from "../writers/new-pack.js";
-import { mergesOf, thriftyMergesOf } from "./merges.js";
+import { isBulk, mergesOf, needsPathOrder, thriftyMergesOf } from "./merges.js";
 import { keptBytesOf, type Run } from "./steps.js";
 import { Thrift } from "./thrift.js";
 
@@ -27,12 +27,15 @@ export class DueRewrites {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
     const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
-    const [tended, bytesMax] = [packs.filter(isTended), await steps.mergeBytesMax()];
+    // A prune would copy whole trees, and free next to nothing. The background merges those packs.
+    const isSpared = (pack: ListedPack): boolean => isEager && !!plan && isBulk(pack) && !plan.tallyOf(pack);
+    const tended = packs.filter((pack) => isTended(pack) && !isSpared(pack));
+    const bytesMax = await steps.mergeBytesMax();
     const sets = this.thrift && !isEager ? thriftyMergesOf(tended, bytesMax) : mergesOf(tended, isEager, bytesMax);
     const merged = new Set(sets.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
-      if ((isEager && tally && !mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally))))
+      if ((isEager && tally && !mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally, isEager))))
         sets.push([pack]);
     }
     const expiredIn = (pack: ListedPack): Tally | undefined => plan?.tallyOf(pack);
@@ -41,13 +44,15 @@ export class DueRewrites {
     return sets;
   }
 
-  /** Whether a pack alone is worth the copying in the background. */
-  async isDue(pack: ListedPack, expired: Tally | undefined): Promise<boolean> {
+  /** Whether a pack alone is worth the copying. `isEager` overrides a mirror's thrift for its order only. */
+  async isDue(pack: ListedPack, expired: Tally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;
     if (await steps.mayGather([pack])) return true;
     const { thrift } = this;
     if (pack.requestMs > 0 && hasExpired(pack.requestMs, thrift?.overdueMs ?? nowMs, this.dependencies)) return true;
+    const maySort = (isEager || !thrift) && this.dependencies.archive.allows("pathOrder");
+    if (maySort && needsPathOrder(pack) && pack.sizeBytes <= (await steps.mergeBytesMax())) return true;
     if (!expired) return false;
     if (thrift) return thrift.pays([pack], () => expired) || pack.writtenMs < thrift.overdueMs;
     const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));

@@ -270,7 +270,7 @@ export class Maintenance {
     const deferred = keepsLenders ? sumOf([...lending].map(tallyOf)) : undefined;
     const [pack, another] = set as [ListedPack, ListedPack?];
     const exact = sumOf(expired.map(tallyOf));
-    if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact)))
+    if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact, isEager)))
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
     const begun = [...waiting, ...set];

@@ -12,6 +12,7 @@ const GAIN = 16;
 /** Beside a mirror, a pack is merged no more once fewer of its kind than this would fit together. */
 const LAST_FAN_IN = 8;
 const QUICK = { entriesMax: 2_000, bytesMax: 8 * 1024 ** 2 };
+const BULK_CHANGES_PER_RECEIPT_MIN = 100;
 
 const tierOf = ({ sizeBytes }: ListedPack): number =>
   Math.ceil(Math.log(Math.max(1, sizeBytes / SMALL_BYTES)) / Math.log(FAN_IN));
@@ -23,11 +24,28 @@ const bytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes
 export const isQuicklyMerged = (pack: ListedPack): boolean =>
   entriesOf(pack) <= QUICK.entriesMax && bytesOf(pack) <= QUICK.bytesMax;
 
+/** A large pack of a capture or a large transaction. It has one revision of each path, so a merge saves little. */
+export const isBulk = (pack: ListedPack): boolean =>
+  !isQuicklyMerged(pack) && pack.changes >= BULK_CHANGES_PER_RECEIPT_MIN * pack.receipts;
+
+/** Whether a pack is in hash order, and has more records than a pass over a tree can keep in the cache. */
+export const needsPathOrder = ({ isInPathOrder, changes }: ListedPack): boolean =>
+  !isInPathOrder && changes > DUE_ENTRIES_MAX;
+
+const bySize = (left: ListedPack, right: ListedPack): number => left.sizeBytes - right.sizeBytes;
+
+/** Bulk packs come last, by time. Merged neighbours have narrow ranges of paths and operations, which lookups skip. */
+function inMergeOrder(packs: readonly ListedPack[]): ListedPack[] {
+  const { bulk = [], others = [] } = Object.groupBy(packs, (pack) => (isBulk(pack) ? "bulk" : "others"));
+  const timeOf = ({ times, writtenMs }: ListedPack): number => times?.earliestMs ?? writtenMs;
+  return [...others.sort(bySize), ...bulk.sort((left, right) => timeOf(left) - timeOf(right))];
+}
+
 /** The sets of packs that are due for merging; with `isEager`, all that fit together. */
 export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMax = Infinity): ListedPack[][] {
   return [...Map.groupBy(packs, (pack) => (isEager ? 0 : tierOf(pack))).values()]
     .filter((tier) => isEager || tier.length >= FAN_IN)
-    .flatMap((tier) => setsOf(tier, isEager ? ENTRIES_MAX : DUE_ENTRIES_MAX, bytesMax))
+    .flatMap((tier) => setsOf(inMergeOrder(tier), isEager ? ENTRIES_MAX : DUE_ENTRIES_MAX, bytesMax))
     .filter((set) => set.length > 1);
 }
 
@@ -36,7 +54,7 @@ export function thriftyMergesOf(packs: readonly ListedPack[], bytesMax = Infinit
   const isSmall = (pack: ListedPack): boolean =>
     LAST_FAN_IN * entriesOf(pack) <= DUE_ENTRIES_MAX &&
     LAST_FAN_IN * bytesOf(pack) <= Math.min(SIZE_BYTES_MAX, bytesMax);
-  const full = setsOf(packs.filter(isSmall), DUE_ENTRIES_MAX, bytesMax);
+  const full = setsOf(packs.filter(isSmall).sort(bySize), DUE_ENTRIES_MAX, bytesMax);
   const rest = full.pop() ?? [];
   let [count, sizeBytes] = [0, 0];
   for (const [at, pack] of rest.entries()) {
@@ -46,11 +64,11 @@ export function thriftyMergesOf(packs: readonly ListedPack[], bytesMax = Infinit
   return count > 0 ? [...full, rest.slice(0, count)] : full;
 }
 
-/** Sorts the packs by size, and fills one set after the other. */
+/** Fills one set after the other. */
 function setsOf(packs: readonly ListedPack[], entriesMax: number, bytesMax: number): ListedPack[][] {
   const sets: ListedPack[][] = [];
   let [entries, sizeBytes] = [Number.POSITIVE_INFINITY, 0];
-  for (const pack of packs.toSorted((left, right) => left.sizeBytes - right.sizeBytes)) {
+  for (const pack of packs) {
     if (entries + entriesOf(pack) > entriesMax || sizeBytes + bytesOf(pack) > Math.min(SIZE_BYTES_MAX, bytesMax)) {
       sets.push([]);
       [entries, sizeBytes] = [0, 0];

@@ -28,7 +28,7 @@ export const laterRow = (kept: Row, other: Row): Row => {
   return laterOf(entry, fromRow(other)) === entry ? kept : other;
 };
 
-/** The heads of a tree from `fromKey` on, in order. Packs are sorted by hash, so each list takes a pass over them all. */
+/** The heads of a tree from `fromKey` on, in order. Packs may be sorted by hash, so each list reads them all. */
 export async function* rowsInPacks(packs: Packs, refs: readonly PackRef[], tree: string, fromKey: string) {
   for (let from: string | undefined = fromKey; from !== undefined; ) {
     let found = new Map<string, Row>();

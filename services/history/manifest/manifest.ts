@@ -57,6 +57,8 @@ const ListedPack = z.object({
   counts: Counts.optional(),
   /** Those of its receipts, which spare the log of a tree a look into the pack. Only in format 3. */
   times: Times.optional(),
+  /** Repeats the flag in its header, so that maintenance opens no pack to choose its work. */
+  isInPathOrder: z.literal(true).optional(),
   expired: Tally.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),
@@ -139,6 +141,8 @@ const Manifest = z.strictObject({
   format: z.literal(3).optional(),
   /** Set once the volume has the feature `exact-trees`, and no version without it can run. */
   exactTrees: z.literal(true).optional(),
+  /** Likewise for the feature `path-order`. Without it, all packs are in hash order. */
+  pathOrder: z.literal(true).optional(),
   /** Grows whenever packs, tables or marks change. A pack can only follow the generation with which its name begins. */
   generation: whole,
   packs: z.array(ListedPack),
@@ -225,7 +229,7 @@ export function decodeManifest(name: string, bytes: Buffer): Manifest | undefine
 }
 
 /** The packs that may hold something of `operation`. */
-export function packsOf({ packs }: Manifest, operation: OperationId): ListedPack[] {
+export function packsOf({ packs }: Pick<Manifest, "packs">, operation: OperationId): ListedPack[] {
   const { incarnation, sequence } = partsOf(operation);
   return packs.filter(({ spans: { [incarnation]: span } }) => span && span.first <= sequence && sequence <= span.last);
 }

@@ -8,6 +8,7 @@ import { BLOCK_HEADER_BYTES, type Block, BlockKind, unseal } from "./block.js";
 import { readAt, sha256Of } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import { encodeHeader, HEADER_BYTES, volumeIdOf } from "./envelope.js";
+import { BY_HASH, BY_PATH } from "./key-order.js";
 import { PACKS_DIRECTORY } from "./pack.js";
 import { entriesIn } from "./table.js";
 
@@ -44,7 +45,9 @@ export async function* headersOf({ volume, keys }: PackDependencies, name: strin
   const own = incarnationOf(damaged.subarray(16, 32));
   const ids = new Set([await readVolumeId(volume), own, ...(await idsBeside(volume, name))]);
   for (const operation of writersOf(name, damaged)) {
-    for (const id of ids) for (const key of [undefined, ...keys]) yield encodeHeader(id, operation, key);
+    for (const id of ids)
+      for (const key of [undefined, ...keys])
+        for (const order of [BY_PATH, BY_HASH]) yield encodeHeader(id, operation, key, order);
     await yieldIfDue();
   }
 }

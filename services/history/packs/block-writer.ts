@@ -8,6 +8,7 @@ import { joined, sha256Of, xorOf } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import type { PackLocation } from "./entries.js";
 import { encodeHeader, encodeTrailer } from "./envelope.js";
+import { BY_HASH, type KeyOrder } from "./key-order.js";
 import { keyOfPack } from "./keys.js";
 import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
@@ -38,10 +39,13 @@ export interface BlockOptions {
   readonly level: number;
   /** Adds parity for the blocks of revisions. Only format 3 does. */
   readonly hasParity?: boolean;
+  /** Of the table of revisions; by hash if undefined. */
+  readonly order?: KeyOrder | undefined;
 }
 
 /** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. */
 export class BlockWriter {
+  readonly order: KeyOrder;
   private readonly blocks: PackBlock[] = [];
   /** The blocks whose parity is still to be written. It comes last, away from them. */
   private readonly guarded: { readonly block: PackBlock; readonly stored: Uint8Array }[] = [];
@@ -65,7 +69,8 @@ export class BlockWriter {
     private readonly options: BlockOptions,
   ) {
     const [key] = packs.keys;
-    this.header = encodeHeader(options.volumeId, options.operation, key);
+    this.order = options.order ?? BY_HASH;
+    this.header = encodeHeader(options.volumeId, options.operation, key, this.order);
     this.key = key && keyOfPack(key, this.header);
   }
 

@@ -3,7 +3,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { Run } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
-import type { FilePath, PathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { withoutBytes } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
 import type { Period } from "../../storage/journal/packed.js";
@@ -12,24 +12,9 @@ import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored
 import type { BorrowedBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 import { stamped, stampOf } from "./stamp.js";
 
-const HASH_BYTES = 20;
-const key = Buffer.alloc(HASH_BYTES + 8);
-
-/** The key of a change in the table of revisions. Revision 0 is the entry of the path itself. */
-export function revisionKey(hash: PathHash, revision: number): string {
-  key.write(hash, "hex");
-  key.writeUInt32BE(Math.floor(revision / 2 ** 32), HASH_BYTES);
-  key.writeUInt32BE(revision >>> 0, HASH_BYTES + 4);
-  return key.toString("latin1");
-}
-
 /** The parts of a receipt follow each other, before any other operation. */
 export const receiptKey = (operation: OperationId, part = 0): string =>
   part === 0 ? operation : `${operation}/${String(part).padStart(6, "0")}`;
-
-export const hashPartOf = (key: string): string => key.slice(0, HASH_BYTES);
-export const revisionPartOf = (key: string): number => Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));
-export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
 export const encodePath = ({ path, ranges, periods = [] }: Omit<PackedPath, "changes">): Uint8Array =>
   toWire(stored.PackedPathSchema, {

@@ -7,6 +7,7 @@ import {
   type OperationId,
   partsOf,
 } from "../../model/operation.js";
+import { BY_HASH, BY_PATH, type KeyOrder } from "./key-order.js";
 import { keyOfPack, type PackKey } from "./keys.js";
 import { PackRefusedError } from "./pack.js";
 
@@ -15,16 +16,22 @@ export const TRAILER_BYTES = 64;
 
 const VERSION = 1;
 const ENCRYPTED = 1;
+const IN_PATH_ORDER = 2;
 
 export const newerPack = (pack: string): PackRefusedError =>
   new PackRefusedError(pack, "was written by a newer version of Safefile; start that version");
 
-export function encodeHeader(volumeId: string, operation: OperationId, key: PackKey | undefined): Buffer {
+export function encodeHeader(
+  volumeId: string,
+  operation: OperationId,
+  key: PackKey | undefined,
+  order = BY_HASH,
+): Buffer {
   const { incarnation, sequence } = partsOf(operation);
   const header = Buffer.alloc(HEADER_BYTES);
   header.write("SFPACK\r\n", "latin1");
   header.writeUInt16LE(VERSION, 8);
-  header.writeUInt16LE(key ? ENCRYPTED : 0, 10);
+  header.writeUInt16LE((key ? ENCRYPTED : 0) | (order === BY_PATH ? IN_PATH_ORDER : 0), 10);
   header.writeUInt32LE(key?.id ?? 0, 12);
   // A volume's id is a ULID, too.
   header.set(incarnationBytes(volumeId as IncarnationId), 16);
@@ -47,11 +54,14 @@ export function keyIdOf(header: Buffer): number | undefined {
   return (header.readUInt16LE(10) & ENCRYPTED) === 0 ? undefined : header.readUInt32LE(12);
 }
 
+/** For a sound header. */
+export const orderOf = (header: Buffer): KeyOrder => (header.readUInt16LE(10) & IN_PATH_ORDER ? BY_PATH : BY_HASH);
+
 /** The key of the pack with this sound header; undefined for a plain pack. Throws PackRefusedError. */
 export function openHeader(pack: string, header: Buffer, keys: readonly PackKey[]): Uint8Array | undefined {
   const flags = header.readUInt16LE(10);
-  if (header.readUInt16LE(8) !== VERSION || (flags & ~ENCRYPTED) !== 0) throw newerPack(pack);
-  if (flags === 0) return undefined;
+  if (header.readUInt16LE(8) !== VERSION || (flags & ~(ENCRYPTED | IN_PATH_ORDER)) !== 0) throw newerPack(pack);
+  if ((flags & ENCRYPTED) === 0) return undefined;
   const key = keys.find(({ id }) => id === header.readUInt32LE(12));
   if (!key)
     throw new PackRefusedError(pack, "is encrypted with a key that this replica does not have; add it to the key file");

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { crc32c } from "@node-rs/crc32";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { addRun, compose, isLent, isLostPart, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
-import { pathHash } from "../../model/path.js";
 import { toWire } from "../../model/wire.js";
 import { encodeRevisionId } from "../../storage/journal/stored-loan.js";
 import type { BlockWriter } from "./block-writer.js";
-import { revisionKey, type StoredLoan } from "./entries.js";
+import type { StoredLoan } from "./entries.js";
+import { BY_HASH, revisionKey } from "./key-order.js";
 import { ContentMismatchError } from "./pack.js";
 import type { Written } from "./read-back.js";
 import { TableBuilder } from "./table.js";
@@ -58,7 +58,7 @@ export class LoanWriter {
     }
     // The borrowers of a remnant go on naming it, so that its repair repairs them, too.
     if (!isLostPart(loan.lender)) this.added.set(keyOf(id), loan);
-    const key = [loan.lender, id].map(({ path, revision }) => revisionKey(pathHash(path), revision)).join("");
+    const key = [loan.lender, id].map(({ path, revision }) => revisionKey(BY_HASH.prefixOf(path), revision)).join("");
     assert(this.table.set(key, toWire(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
     return loan;
   }

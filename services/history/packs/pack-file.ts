@@ -14,9 +14,11 @@ import {
   isTrailer,
   newerPack,
   openHeader,
+  orderOf,
   TRAILER_BYTES,
   type Trailer,
 } from "./envelope.js";
+import type { KeyOrder } from "./key-order.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
 import { asKey } from "./table.js";
 import { giveUp, inline } from "./work.js";
@@ -34,6 +36,7 @@ export class PackFile {
     private readonly dependencies: PackDependencies,
     readonly ref: PackRef,
     private readonly key: Uint8Array | undefined,
+    readonly order: KeyOrder,
     readonly blocks: readonly Block[],
   ) {
     this.byKind = Map.groupBy(this.blocks, ({ kind }) => kind);
@@ -52,7 +55,7 @@ export class PackFile {
       if (!sha256Of(joined([header, stored])).equals(trailer.sha256))
         throw new PackDamagedError(ref.name, trailer.offset, "its header or directory does not match its digest");
       const key = openHeader(ref.name, header, dependencies.keys);
-      return new PackFile(dependencies, ref, key, blocksIn(ref, stored, trailer, key));
+      return new PackFile(dependencies, ref, key, orderOf(header), blocksIn(ref, stored, trailer, key));
     });
   }
 
@@ -67,7 +70,7 @@ export class PackFile {
       const header = await readAt(handle, 0, HEADER_BYTES);
       if (isHeaderOf(ref.name, header)) {
         const key = openHeader(ref.name, header, dependencies.keys);
-        return new PackFile(dependencies, ref, key, await walkBlocks(handle, key, trailer?.offset));
+        return new PackFile(dependencies, ref, key, orderOf(header), await walkBlocks(handle, key, trailer?.offset));
       }
       const beyondHelp = new PackDamagedError(ref.name, 0, "its header is damaged, or is that of another pack");
       if (!trailer) throw beyondHelp;
@@ -75,7 +78,7 @@ export class PackFile {
       for await (const each of headersOf(dependencies, ref.name, header)) {
         if (!sha256Of(joined([each, stored])).equals(trailer.sha256)) continue;
         const key = openHeader(ref.name, each, dependencies.keys);
-        return new PackFile(dependencies, ref, key, blocksIn(ref, stored, trailer, key));
+        return new PackFile(dependencies, ref, key, orderOf(each), blocksIn(ref, stored, trailer, key));
       }
       throw beyondHelp;
     });

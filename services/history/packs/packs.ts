@@ -6,7 +6,7 @@ import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
 import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
@@ -17,16 +17,8 @@ import { type Block, BlockKind } from "./block.js";
 import { mayHavePath, notePaths } from "./block-paths.js";
 import { joined, sha256Of } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
-import {
-  decodeChange,
-  decodePath,
-  decodePeriods,
-  hashPartOf,
-  isPathKey,
-  revisionKey,
-  revisionPartOf,
-  signatureOf,
-} from "./entries.js";
+import { decodeChange, decodePath, decodePeriods, signatureOf } from "./entries.js";
+import { BY_HASH, isPathKey, keysOf, lenderRevisionIn } from "./key-order.js";
 import type { PackKey } from "./keys.js";
 import {
   type CoveredRange,
@@ -37,6 +29,7 @@ import {
   type Piece,
 } from "./pack.js";
 import { PackFile } from "./pack-file.js";
+import { PackHints } from "./pack-hints.js";
 import { stamped } from "./stamp.js";
 import { StoredPath } from "./stored-path.js";
 import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./table.js";
@@ -44,13 +37,11 @@ import type { Throttle } from "./throttle.js";
 import { inThread, type Work } from "./work.js";
 
 const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
-const DIRECTORY_ENTRY_BYTES = 256;
+const DIRECTORY_ENTRY_BYTES = 200;
 /** What a directory counts at least, so that those of small packs that were merged away do not pile up. */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
 /** The most that `read` yields at once. */
 const YIELD_BYTES = 256 * 1024;
-
-const RECENT_MAX = 4;
 
 /** How many receipts of at least so many changes stay decoded. */
 const DECODED_MAX = 64;
@@ -71,15 +62,14 @@ export interface ScanOptions {
 export class Packs implements PackDependencies {
   readonly keys: readonly PackKey[];
   readonly work: Work;
+  readonly hints = new PackHints();
   private readonly files = new Cache<string, PackFile>("packDirectories", {
-    unitsOf: ({ blocks }) =>
-      Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
+    unitsOf: ({ blocks }) => Math.min(DIRECTORIES_BYTES_MAX / 2, directoryBytesOf(blocks)),
   });
   private readonly contents = new Cache<string, Buffer>("packContents", { unitsOf: ({ buffer }) => buffer.byteLength });
   private readonly tables = new Cache<string, Buffer>("packTables", { unitsOf: ({ buffer }) => buffer.byteLength });
   /** The sweep asks for the receipt of each object, and one move may have a thousand. Held weakly, so they need no budget. */
   private readonly decoded = new LRUCache<string, WeakRef<OperationRecord>>({ max: DECODED_MAX });
-  private recent: readonly string[] = [];
 
   constructor(
     readonly volume: Volume,
@@ -109,7 +99,9 @@ export class Packs implements PackDependencies {
   async file(ref: PackRef): Promise<PackFile> {
     try {
       const key = cacheKeyOf(ref, () => ref.name + asKey(ref.sha256));
-      return await this.files.load(key, () => PackFile.open(this, ref));
+      const file = await this.files.load(key, () => PackFile.open(this, ref));
+      this.hints.noteOpened(ref, file);
+      return file;
     } catch (error) {
       // A head table is built again instead.
       if (!this.onDamage || !(error instanceof PackDamagedError) || ref.name.endsWith(".heads")) throw error;
@@ -127,7 +119,10 @@ export class Packs implements PackDependencies {
   ): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
     // An external revision is in the entry of the revision after it.
-    const keys = revision === undefined ? keysOf(path, 1) : keysOf(path, Math.max(1, revision), revision + 1);
+    const keys =
+      revision === undefined
+        ? keysOf(file.order, path, 1)
+        : keysOf(file.order, path, Math.max(1, revision), revision + 1);
     const blocks = blocksWith(file.blocksOf(BlockKind.revisions), keys);
     const signature = operation && signatureOf(operation);
     for (const block of revision === undefined ? blocks.reverse() : blocks) {
@@ -141,8 +136,7 @@ export class Packs implements PackDependencies {
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
         if (revision !== undefined && change.revision !== revision && !change.external) continue;
-        if (this.recent.at(-1) !== ref.name)
-          this.recent = [...this.recent.filter((name) => name !== ref.name), ref.name].slice(-RECENT_MAX);
+        this.hints.noteHit(ref);
         return found;
       }
     }
@@ -152,7 +146,7 @@ export class Packs implements PackDependencies {
   /** The newest change of `path` below `revision` that lies in a sound block. */
   async below(ref: PackRef, path: FilePath, revision: number): Promise<PackedChange | undefined> {
     const file = await this.file(ref);
-    const keys = keysOf(path, 1, Math.max(0, Math.min(revision - 1, Number.MAX_SAFE_INTEGER)));
+    const keys = keysOf(file.order, path, 1, Math.max(0, Math.min(revision - 1, Number.MAX_SAFE_INTEGER)));
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys).reverse()) {
       const raw = await this.cached(file, block).catch((error: unknown) => {
         if (!(error instanceof PackDamagedError)) throw error;
@@ -174,13 +168,14 @@ export class Packs implements PackDependencies {
   }
 
   async path(ref: PackRef, path: FilePath): Promise<PackedPath | undefined> {
-    const [first, ...others] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0));
+    const file = await this.file(ref);
+    const [first, ...others] = await this.entries(ref, BlockKind.revisions, keysOf(file.order, path, 0));
     return (
       first && { ...decodePath(first.value), changes: others.map(({ value }) => decodeChange(value, ref)).reverse() }
     );
   }
 
-  /** All paths, by their hashes. A path with entries in a skipped block has no ranges: its gaps were not removed. */
+  /** All paths, in key order. A path with entries in a skipped block has no ranges: its gaps were not removed. */
   async *paths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<PackedPath> {
     for await (const stored of this.storedPaths(ref, scan)) yield stored.decode();
   }
@@ -189,16 +184,16 @@ export class Packs implements PackDependencies {
   async *storedPaths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<StoredPath> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
-    let open: { hash: string; head: Buffer | undefined; changes: Buffer[] } | undefined;
-    const closed = ({ hash, head, changes }: NonNullable<typeof open>) =>
-      new StoredPath(ref, hash, head, changes, !incomplete.has(hash));
+    let open: { prefix: string; head: Buffer | undefined; changes: Buffer[] } | undefined;
+    const closed = ({ prefix, head, changes }: NonNullable<typeof open>) =>
+      new StoredPath(ref, prefix, head, changes, !incomplete.has(prefix));
     for (const block of file.blocksOf(BlockKind.revisions)) {
       const raw = await scanned(file, block, scan);
-      if (!raw) incomplete.add(hashPartOf(block.firstKey));
+      if (!raw) incomplete.add(file.order.prefixIn(block.firstKey));
       for (const { key, value } of raw ? entriesIn(raw) : []) {
-        if (open?.hash !== hashPartOf(key)) {
+        if (open?.prefix !== file.order.prefixIn(key)) {
           if (open) yield closed(open);
-          open = { hash: hashPartOf(key), head: undefined, changes: [] };
+          open = { prefix: file.order.prefixIn(key), head: undefined, changes: [] };
         }
         if (isPathKey(key)) open.head = value;
         else open.changes.push(value);
@@ -225,7 +220,7 @@ export class Packs implements PackDependencies {
         if (key > wanted.at(-1)!.lastKey) break;
         for (const { path } of blocksWith(wanted, { firstKey: key, lastKey: key })) {
           const borrower = decodeRevisionId(fromBinary(RevisionIdSchema, value));
-          found.push({ path, revision: revisionPartOf(key), borrower });
+          found.push({ path, revision: lenderRevisionIn(key), borrower });
         }
       }
     }
@@ -248,15 +243,6 @@ export class Packs implements PackDependencies {
       lastKey: `${operation}/~`,
     }))
       yield stamped(decodeOperation(Buffer.from(value)), ref);
-  }
-
-  /**
-   * The packs that had the last changes asked for come first. A large transaction has many packs, each with a run of
-   * paths, and most passes go by path.
-   */
-  likeliest<Ref extends PackRef>(refs: readonly Ref[]): readonly Ref[] {
-    const rank = ({ name }: Ref): number => this.recent.lastIndexOf(name);
-    return refs.length > 2 ? refs.toSorted((left, right) => rank(right) - rank(left)) : refs;
   }
 
   /** All receipts, by their operation ids as text. */
@@ -321,7 +307,8 @@ export class Packs implements PackDependencies {
 
   /** The entry of the path itself. */
   private async entryOf(ref: PackRef, path: FilePath): Promise<TableEntry | undefined> {
-    const [file, keys] = [await this.file(ref), keysOf(path, 0, 0)];
+    const file = await this.file(ref);
+    const keys = keysOf(file.order, path, 0, 0);
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys)) {
       if (!mayHavePath(block, keys.firstKey)) continue;
       const raw = await this.cached(file, block);
@@ -365,14 +352,12 @@ function cacheKeyOf(of: PackRef | Block, make: () => string): string {
 /** For `Packs.loans`: the keys of the revisions `first` to `last` of each path, sorted. No path may come twice. */
 export function lenderKeysOf(lenders: readonly { path: FilePath; first: number; last: number }[]): LenderKeys[] {
   // The keys of loans are longer, so those of `last` come before the bare key of the next revision.
-  const keys = lenders.map(({ path, first, last }) => ({ path, ...keysOf(path, first, last + 1) }));
+  const keys = lenders.map(({ path, first, last }) => ({ path, ...keysOf(BY_HASH, path, first, last + 1) }));
   return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }
 
-function keysOf(path: FilePath, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {
-  const hash = pathHash(path);
-  return { firstKey: revisionKey(hash, first), lastKey: revisionKey(hash, last) };
-}
+const directoryBytesOf = (blocks: readonly Block[]): number =>
+  blocks.reduce((sum, { firstKey }) => sum + DIRECTORY_ENTRY_BYTES + 2 * firstKey.length, DIRECTORY_BYTES_MIN);
 
 /** Reads a block past the cache, which a scan would only empty. Undefined for one that is skipped. */
 async function scanned(file: PackFile, block: Block, { onDamage, throttle }: ScanOptions): Promise<Buffer | undefined> {

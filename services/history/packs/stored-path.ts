@@ -1,12 +1,13 @@
-import { type FilePath, pathHash } from "../../model/path.js";
-import { decodeChange, decodePath, hashPartOf, revisionKey } from "./entries.js";
+import type { FilePath } from "../../model/path.js";
+import { decodeChange, decodePath } from "./entries.js";
+import { BY_HASH, BY_PATH } from "./key-order.js";
 import type { PackedChange, PackedPath, PackRef } from "./pack.js";
 
 type Sieve = ReturnType<typeof sieveOf>;
 
 /** For `mayMatch`. A record has each digest as it is, so the first three bytes rule out nearly all other records. */
 export const sieveOf = (paths: Iterable<FilePath>, digests: Iterable<string>) => ({
-  hashes: new Set(Array.from(paths, (path) => hashPartOf(revisionKey(pathHash(path), 0)))),
+  prefixes: new Set([...paths].flatMap((path) => [BY_HASH.prefixOf(path), BY_PATH.prefixOf(path)])),
   starts: new Set(Array.from(digests, (digest) => Buffer.from(digest, "latin1").readUIntBE(0, 3))),
 });
 
@@ -15,7 +16,7 @@ export class StoredPath {
   constructor(
     private readonly pack: PackRef,
     /** The part of its keys that stands for the path. */
-    private readonly hash: string,
+    private readonly prefix: string,
     private readonly head: Buffer | undefined,
     /** Oldest first. */
     private readonly changes: readonly Buffer[],
@@ -38,8 +39,8 @@ export class StoredPath {
   }
 
   /** False only if it is none of the paths, and has none of the digests. It decodes nothing. */
-  mayMatch({ hashes, starts }: Sieve): boolean {
-    if (hashes.has(this.hash)) return true;
+  mayMatch({ prefixes, starts }: Sieve): boolean {
+    if (prefixes.has(this.prefix)) return true;
     for (const value of this.changes)
       for (let [at, start] = [0, 0]; at < value.length; at++) {
         start = ((start << 8) | value[at]!) & 0xff_ffff;

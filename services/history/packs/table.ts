@@ -63,7 +63,10 @@ export function blocksWith<Block extends KeyRange>(blocks: readonly Block[], wan
 
 /** Collects entries in any order. */
 export class TableBuilder {
-  /** By the first byte of the key, so that each sort is short. Values are strings, which cost less than buffers. */
+  /**
+   * By the first byte of the key, so that each sort of hashes is short; paths arrive nearly sorted. Values are strings,
+   * which cost less than buffers.
+   */
   private readonly buckets = Array.from({ length: 256 }, () => new Map<string, string>());
 
   /** Replaces an entry with the same key. Returns whether the key is new. */
@@ -89,9 +92,9 @@ export class TableBuilder {
         if (text.length < blockBytes) continue;
         yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
         text = "";
+        await throttle.spend(0);
       }
       bucket.clear();
-      await throttle.spend(0);
     }
     if (text !== "") yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
   }

@@ -3,7 +3,6 @@ import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
 import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/loan.js";
-import { pathHash } from "../../model/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import { spend } from "../../model/spent-buffers.js";
 import { encodeOperation } from "../../storage/journal/record.js";
@@ -13,7 +12,8 @@ import { type BlockOptions, BlockWriter } from "./block-writer.js";
 import { joined, sha256Of } from "./bytes.js";
 import { Chunker, WHOLE_BYTES_MAX } from "./chunker.js";
 import { type Chunk, Chunks, placesOf } from "./chunks.js";
-import { encodeChange, encodePath, receiptKey, revisionKey, type StoredBody, type StoredLoan } from "./entries.js";
+import { encodeChange, encodePath, receiptKey, type StoredBody, type StoredLoan } from "./entries.js";
+import { type KeyOrder, revisionKey } from "./key-order.js";
 import { LoanWriter } from "./loan-writer.js";
 import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
 import type { Packs } from "./packs.js";
@@ -149,7 +149,7 @@ export class PackWriter implements AsyncDisposable {
   async addPath(packed: PackedPath<GivenBody>): Promise<void> {
     await this.chunks.place();
     this.chunks.areInOrder = false;
-    const ofPath = pathHash(packed.path);
+    const ofPath = this.blocks.order.prefixOf(packed.path);
     assert(this.revisions.set(revisionKey(ofPath, 0), encodePath(packed)), "a pack has each path once");
     for (const { record, body, externalBody, generation } of packed.changes) {
       const [change, another] = record.changes;
@@ -170,7 +170,7 @@ export class PackWriter implements AsyncDisposable {
   }
 
   /** Returns once the pack and its name are durable, and every block and every added content has read back. */
-  async finish(): Promise<{ ref: PackRef }> {
+  async finish(): Promise<{ ref: PackRef; order: KeyOrder }> {
     const { volume } = this.packs;
     await this.chunks.place();
     await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES));
@@ -182,7 +182,7 @@ export class PackWriter implements AsyncDisposable {
     await readBack(await reader.file(ref), () => this.written(), this.throttle);
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     this.state = "finished";
-    return { ref };
+    return { ref, order: this.blocks.order };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -99,7 +99,7 @@ export class MoveLinks {
 /** Whether the path of `head` was moved away, and the revision that this made is still kept. It then is not deleted. */
 export async function livesOn({ archive }: HistoryDependencies, head: HeadEntry): Promise<boolean> {
   const changeAt = async (manifest: Manifest, path: FilePath, revision: number, operation: OperationId) => {
-    for (const pack of packsOf(manifest, operation)) {
+    for (const pack of archive.packs.hints.likeliest(packsOf(manifest, operation), path)) {
       const found = await archive.packs.find(pack, path, { revision });
       if (found?.record.operation === operation) return changeIn(found);
     }

@@ -1,4 +1,5 @@
 import { type FilePath, isWithin } from "../../model/path.js";
+import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { forgetMsOf, lapseOf } from "../manifest/deleted.js";
@@ -78,7 +79,7 @@ export class RetentionPlan {
     this.hasLapsed = lapseOf(manifest, nowMs);
   }
 
-  /** Judges every path of the tree. With head tables it reads no other; the whole volume is read in the order of packs. */
+  /** Judges every path of the tree, by its head. A whole volume in hash order is read in that order instead. */
   async survey(onExpired?: (change: Expired) => void): Promise<void> {
     const { dependencies, manifest, tree, throttle } = this;
     const count = ({ expired, revisions }: Verdict): void => {
@@ -88,10 +89,12 @@ export class RetentionPlan {
         onExpired?.(change);
       }
     };
-    if (manifest.heads && tree !== "") {
-      // Nothing was ever removed of so few revisions, so the entry knows their number.
+    if (allows(manifest, "pathOrder") || (manifest.heads && tree !== "")) {
+      const isCounted = tree === "" && manifest.packs.every(({ counts }) => counts);
+      // Retention keeps two revisions, so up to two the head's number is the count.
       for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
-        count(await this.judge(head, head.revision > 2));
+        count(await this.judge(head, !isCounted && head.revision > 2));
+      if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
     } else
       for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle))
         if (isWithin(path, tree)) count(await this.verdictOf(manifest, path, stretches));
@@ -148,14 +151,15 @@ export class RetentionPlan {
     const { packs } = this.dependencies.archive;
     const names = new Set(sources.map(({ name }) => name));
     const paths = new Set<FilePath>();
-    if (this.isSurveyed && this.rememberedCount < REMEMBERED_MAX)
-      for (const path of this.remembered.keys()) paths.add(path);
+    const remembersAll = this.isSurveyed && this.rememberedCount < REMEMBERED_MAX;
+    if (remembersAll) for (const path of this.remembered.keys()) paths.add(path);
     else
       for (const source of sources)
-        for await (const { path } of packs.paths(source, { throttle: this.throttle }))
+        for await (const { path } of packs.storedPaths(source, { throttle: this.throttle }))
           if (isWithin(path, this.tree)) paths.add(path);
     const expired: Expired[] = [];
-    for (const path of paths)
+    // In order, so that each leaf and each block is read once.
+    for (const path of remembersAll ? paths : [...paths].sort())
       for (const change of this.remembered.get(path) ?? (await this.expiredAt(now, path)))
         if (names.has(change.pack)) expired.push(change);
     return expired;

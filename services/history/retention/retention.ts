@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
@@ -116,7 +117,10 @@ export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonl
 
 const LAST_MS = Date.UTC(9999, 0);
 
-/** Each path of the packs once, with what all of them have of it. What is damaged is reported and left out. */
+/**
+ * Each path of the packs once, with what all of them have of it. What is damaged is reported and left out. Several
+ * packs must be in hash order.
+ */
 export async function* packedPaths(dependencies: HistoryDependencies, manifest: Manifest, throttle: Throttle) {
   const readers = [];
   for (const pack of manifest.packs) {
@@ -132,6 +136,7 @@ export async function* packedPaths(dependencies: HistoryDependencies, manifest: 
       if (reader.at?.hash !== least.hash) continue;
       found.push(reader.at.stretches);
       reader.at = (await reader.paths.next()).value;
+      assert(readers.length === 1 || !reader.at || reader.at.hash > least.hash, "joined packs are in hash order");
     }
     yield { path: least.path, stretches: found.flat() };
   }
@@ -177,9 +182,10 @@ export async function packedPath(
   const asked = new Set<ListedPack>();
   const holders: ListedPack[] = [];
   let isWhole = true;
-  for (let operation = head?.operation; asked.size < manifest.packs.length; ) {
-    const likely = operation && isOperationId(operation) ? packsOf(manifest, operation) : [];
-    for (const pack of likely.some((each) => !asked.has(each)) ? likely : manifest.packs) {
+  const packs = dependencies.archive.packs.hints.candidates(manifest.packs, path);
+  for (let operation = head?.operation; asked.size < packs.length; ) {
+    const likely = operation && isOperationId(operation) ? packsOf({ packs }, operation) : [];
+    for (const pack of likely.some((each) => !asked.has(each)) ? likely : packs) {
       if (asked.has(pack)) continue;
       asked.add(pack);
       const held = await dependencies.archive.packs.path(pack, path).catch(async (error: unknown) => {

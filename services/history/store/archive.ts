@@ -105,7 +105,8 @@ export class Archive implements Packed, PackedContents {
   }
 
   private changeIn(manifest: Manifest, operation: OperationId, path: FilePath, wanted: Parameters<Packs["find"]>[2]) {
-    return firstOf(this.packs.likeliest(packsOf(manifest, operation)), (pack) => this.packs.find(pack, path, wanted));
+    const likely = this.packs.hints.likeliest(packsOf(manifest, operation), path);
+    return firstOf(likely, (pack) => this.packs.find(pack, path, wanted));
   }
 
   async *partsOf(operation: OperationId): AsyncGenerator<OperationRecord> {
@@ -133,7 +134,8 @@ export class Archive implements Packed, PackedContents {
 
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined> {
     return this.steadily(async ({ packs }) => {
-      const found = await firstOf(packs, (pack) => this.packs.find(pack, path, { revision }));
+      const likely = this.packs.hints.likeliest(packs, path);
+      const found = await firstOf(likely, (pack) => this.packs.find(pack, path, { revision }));
       return found && recordOf(found);
     });
   }
@@ -174,7 +176,7 @@ export class Archive implements Packed, PackedContents {
     for (;;) {
       const generation = await this.refresh();
       let [newest, covered]: [PackedChange | undefined, number] = [undefined, 0];
-      for (const pack of this.known.packs) {
+      for (const pack of this.packs.hints.candidates(this.known.packs, path)) {
         const found = await this.packs.below(pack, path, revision).catch(ignorePackDamage);
         if (found && (!newest || changeIn(found).revision > changeIn(newest).revision)) newest = found;
         for (const { last } of (await this.packs.ranges(pack, path).catch(ignorePackDamage)) ?? [])
@@ -195,7 +197,7 @@ export class Archive implements Packed, PackedContents {
       if (cached) return cached;
       const found: Gap[] = [];
       let isWhole = true;
-      for (const pack of withGaps) {
+      for (const pack of this.packs.hints.candidates(withGaps, path)) {
         try {
           for (const { first, last, firstTimeMs, isRemoved } of await this.packs.ranges(pack, path))
             if (isRemoved) found.push({ first, last, fromMs: firstTimeMs });
@@ -213,7 +215,8 @@ export class Archive implements Packed, PackedContents {
   async periodsOf(path: FilePath): Promise<Period[]> {
     // They only shorten a walk, so a pack that does not read counts as one without any.
     const found: Period[] = [];
-    for (const pack of this.known.packs) found.push(...(await this.packs.periods(pack, path).catch(() => [])));
+    for (const pack of this.packs.hints.candidates(this.known.packs, path))
+      found.push(...(await this.packs.periods(pack, path).catch(() => [])));
     return found.sort((left, right) => right.last - left.last);
   }
 

@@ -51,7 +51,7 @@ export class Layouts {
 
   /** Undefined if no pack has that revision with a content. Throws the errors of packs. */
   async find({ operation, path, revision }: RevisionId): Promise<PackedRevision | undefined> {
-    return await firstOf(this.packs.likeliest(packsOf(this.manifest, operation)), async (pack) => {
+    return await firstOf(this.packs.hints.likeliest(packsOf(this.manifest, operation), path), async (pack) => {
       const found = await this.packs.find(pack, path, { revision });
       if (found?.record.operation !== operation) return undefined;
       const held = heldIn(found).find((each) => each.revision === revision);

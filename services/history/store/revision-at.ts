@@ -47,7 +47,8 @@ export class RevisionAt {
   }
 
   private async changeOf({ operation, revision }: PackedHead): Promise<PackedChange | undefined> {
-    for (const pack of isOperationId(operation) ? packsOf(this.manifest, operation) : []) {
+    const packs = isOperationId(operation) ? packsOf(this.manifest, operation) : [];
+    for (const pack of this.packs.hints.likeliest(packs, this.path)) {
       const found = await this.unlessDamaged(this.packs.find(pack, this.path, { revision }));
       if (found) return found;
     }
@@ -73,7 +74,7 @@ export class RevisionAt {
     const timeMs = snapshots?.find(({ generation }) => generation === this.generation)?.timeMs ?? 0;
     const distanceMs = ({ times }: ListedPack): number =>
       times ? Math.max(0, times.earliestMs - timeMs, timeMs - times.latestMs) : Number.MAX_SAFE_INTEGER;
-    return packs.toSorted((left, right) => distanceMs(left) - distanceMs(right));
+    return this.packs.hints.candidates(packs, this.path).sort((left, right) => distanceMs(left) - distanceMs(right));
   }
 
   /** The answer if no other pack has the path. It is proven if the revision counts, and the very next one is later. */

@@ -16,9 +16,9 @@ const PARALLEL = 8;
 export type WindowChange = Omit<NonNullable<Awaited<ReturnType<Archive["changeAt"]>>>, "body">;
 
 /**
- * Reads the packed changes of up to `WINDOW` revisions in the order of the packs' tables, so that each block is unpacked
- * once. An answer is missing where the change is not packed, does not read, or has no room: a lookup of that revision alone
- * then has it, or reports the cause (I18).
+ * Reads the packed changes of up to `WINDOW` revisions. It goes by hash, for packs in that order. In path order, the
+ * blocks of one window fit the cache. An answer is missing where the change is not packed, does not read, or has no
+ * room: a lookup of that revision alone then has it, or reports the cause (I18).
  */
 export async function readWindow(
   archive: Pick<Archive, "changeAt">,

@@ -19,6 +19,7 @@ import {
   widened,
 } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
+import { BY_HASH, BY_PATH } from "../packs/key-order.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
 import { changeIn, externalOf, joined } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
@@ -114,6 +115,7 @@ export class NewPack implements AsyncDisposable {
       level,
       throttle,
       hasParity: dependencies.archive.allows("parity"),
+      order: dependencies.archive.allows("pathOrder") ? BY_PATH : BY_HASH,
     };
     return new NewPack(
       dependencies,
@@ -208,10 +210,11 @@ export class NewPack implements AsyncDisposable {
 
   /** Makes the pack durable, and reads it back. The caller lists or discards it. */
   async finish(): Promise<ListedPack> {
-    const { ref } = await this.writer.finish();
+    const { ref, order } = await this.writer.finish();
     return {
       ...ref,
       ...this.facts,
+      ...(order === BY_PATH && { isInPathOrder: true }),
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
       ...(this.largeMs !== undefined && { largeMs: this.largeMs }),
       ...(this.expired && { expired: this.expired }),

@@ -2,6 +2,7 @@
 import { ulid } from "ulid";
 import type { State } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
+import { featuresOf } from "../../old-formats/features.js";
 import {
   checkFormat,
   EXACT_TREES,
@@ -10,6 +11,7 @@ import {
   FormatDamagedError,
   FormatError,
   HISTORY_ROOT,
+  PATH_ORDER,
   SPREAD_STAGING,
   UPGRADED,
   VERSION,
@@ -38,23 +40,25 @@ export async function mendFormat(
   const known = await formatsKnown(volume);
   const stated = text === undefined ? undefined : parsed(text, known);
   const least = await leastVersion(volume, manifests);
-  const isExact = manifests.sound.some(({ manifest }) => manifest.exactTrees);
-  const lacksFeature = isExact && !stated?.features.includes(EXACT_TREES);
+  const needed = new Set(manifests.sound.flatMap(({ manifest }) => featuresOf(manifest)));
+  if ((await packFiles(volume)).some(({ isInPathOrder }) => isInPathOrder)) needed.add(PATH_ORDER);
+  const lacking = [...needed].find((feature) => !stated?.features.includes(feature));
   const most = Math.max(least, ...known, known.length ? 0 : VERSION);
-  if (stated && !lacksFeature && stated.version >= least && stated.version <= most) return stated;
+  if (stated && !lacking && stated.version >= least && stated.version <= most) return stated;
   const isUpgraded = (await listed(volume, ".")).includes("starts");
   const isOlder =
     manifests.sound.length > 0 || (known.length > 0 && Math.max(...known) < 3) || (await batonLayouts(volume)).has(2);
   // In doubt the newest format, since an older version would misread its files.
   const version = isOlder ? least : VERSION;
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
-  // Likewise with the feature, of which only the manifest that counts proves that it has not begun.
-  if (isExact || (version >= 3 && !manifests.current)) features.push(EXACT_TREES);
+  // Likewise with this feature, of which only the manifest that counts proves that it has not begun.
+  if (version >= 3 && !manifests.current) needed.add(EXACT_TREES);
+  features.push(...needed);
   if (volume.roots) features.push(HISTORY_ROOT);
   const marked = volume.roots && (await readHistoryMark(volume.roots));
   const volumeId = marked?.volumeId ?? VOLUME_ID.exec(text ?? "")?.[1] ?? (await idLeft(volume, mirrored)) ?? ulid();
   const format = { volumeId, version, features };
-  const wrong = stated?.version === version ? `lacks the feature ${EXACT_TREES}` : `says format ${stated?.version}`;
+  const wrong = stated?.version === version ? `lacks the feature ${lacking}` : `says format ${stated?.version}`;
   const why = text === undefined ? "is missing" : stated ? wrong : "is damaged";
   await report.step(`write .safefile/format, which ${why}: format ${version}, volume ${volumeId}`, async () => {
     if (text !== undefined) await keepFound(volume, "format");

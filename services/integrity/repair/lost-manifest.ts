@@ -8,7 +8,7 @@ import { fetchedManifestName } from "../../mirror/repair.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { formatAllows, hasColdPaths } from "../../old-formats/capabilities.js";
 import { ownerOf } from "../../storage/objects/store.js";
-import { EXACT_TREES, type Format } from "../../storage/protocol/format.js";
+import { EXACT_TREES, type Format, PATH_ORDER } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
@@ -189,6 +189,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     ...older,
     ...(isCold && { format: 3, epochFloor: 0 }),
     ...(isCold && format.features.includes(EXACT_TREES) && { exactTrees: true }),
+    ...(isCold && format.features.includes(PATH_ORDER) && { pathOrder: true }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
     // Tables that lack a head would fork its path. Without any, the packs answer until new ones are built.

@@ -1,5 +1,6 @@
 import { numberOf } from "../../history/manifest/manifests.js";
-import { HEADER_BYTES, keyIdOf, volumeIdOf } from "../../history/packs/envelope.js";
+import { HEADER_BYTES, keyIdOf, orderOf, volumeIdOf } from "../../history/packs/envelope.js";
+import { BY_PATH } from "../../history/packs/key-order.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
 import { FOUND } from "../../storage/protocol/found.js";
 import { inHistory } from "../../volume/history-root.js";
@@ -19,6 +20,7 @@ export interface PackPlace {
   /** Both undefined if its header is damaged. */
   readonly volumeId: string | undefined;
   readonly keyId: number | undefined;
+  readonly isInPathOrder: boolean;
 }
 
 export const isInPlace = ({ name, file }: PackPlace): boolean => file === `${PACKS_DIRECTORY}/${name}`;
@@ -33,7 +35,9 @@ export async function packFiles(volume: Volume): Promise<PackPlace[]> {
       const stats = name ? await volume.stat(volume.control(file)) : undefined;
       if (!name || stats?.type !== "file") continue;
       const header = Buffer.from(await volume.readPiece(volume.control(file), HEADER_BYTES, 0).catch(asEmpty));
-      places.push({ name, file, sizeBytes: stats.sizeBytes, volumeId: volumeIdOf(header), keyId: keyIdOf(header) });
+      const volumeId = volumeIdOf(header);
+      const isInPathOrder = volumeId !== undefined && orderOf(header) === BY_PATH;
+      places.push({ name, file, sizeBytes: stats.sizeBytes, volumeId, keyId: keyIdOf(header), isInPathOrder });
     }
   return places.sort((left, right) => numberOf(right.name) - numberOf(left.name) || right.sizeBytes - left.sizeBytes);
 }

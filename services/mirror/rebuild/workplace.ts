@@ -2,11 +2,10 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { assertUnused } from "../../history/pairing.js";
-import { allows } from "../../old-formats/capabilities.js";
+import { featuresOf } from "../../old-formats/features.js";
 import {
   checkFormat,
   createFormat,
-  EXACT_TREES,
   formatLeft,
   HISTORY_ROOT,
   isUnfinished,
@@ -227,7 +226,7 @@ export class Workplace implements AsyncDisposable {
     await volume.syncAll();
     const format = await formatOf(volume);
     const features = format.features.filter((each) => each !== REBUILDING && each !== REBUILDING_IN_PLACE);
-    if (allows(manifest, "exactTrees")) features.push(EXACT_TREES);
+    features.push(...featuresOf(manifest));
     await writeFormat(volume, { ...format, features });
   }
 

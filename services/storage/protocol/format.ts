@@ -19,11 +19,13 @@ export const VERSION = 3;
 export const UPGRADED = "upgraded";
 /** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
 export const SPREAD_STAGING = "spread-staging";
-/** The history holds something that version 0.3.0 would misread or drop (old-formats/exact-trees.ts). */
+/** The history holds something that version 0.3.0 would misread or drop (old-formats/features.ts). */
 export const EXACT_TREES = "exact-trees";
+/** Packs may sort their records by path. Version 0.4.0 cannot read those. */
+export const PATH_ORDER = "path-order";
 /** The history lies outside `.safefile`. A version that does not know that would take it for lost. */
 export const HISTORY_ROOT = "history-root";
-export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, HISTORY_ROOT];
+export const FEATURES = [SPREAD_STAGING, UPGRADED, EXACT_TREES, PATH_ORDER, HISTORY_ROOT];
 /** The history is moving out of `.safefile`, or back. No version serves a volume with this feature. */
 export const MOVING_HISTORY = "moving-history";
 /** A rebuild from a mirror is filling the directory. No version serves a volume with this feature. */

@@ -4,6 +4,7 @@ import { mkdirSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { ulid } from "ulid";
 import { sha256Of } from "../../../services/history/packs/bytes.js";
+import type { KeyOrder } from "../../../services/history/packs/key-order.js";
 import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../../services/history/packs/pack.js";
 import type { Packs } from "../../../services/history/packs/packs.js";
 import { PackWriter } from "../../../services/history/packs/writer.js";
@@ -34,9 +35,9 @@ export async function shelf(t: Pick<TestContext, "after">): Promise<{ volume: Po
   return { volume, directory };
 }
 
-export function newWriter(packs: Packs): Promise<PackWriter> {
+export function newWriter(packs: Packs, order?: KeyOrder): Promise<PackWriter> {
   const operation = nextOperation();
-  return PackWriter.create(packs, { name: `1.${operation}`, volumeId: incarnation, operation, level: 3 });
+  return PackWriter.create(packs, { name: `1.${operation}`, volumeId: incarnation, operation, level: 3, order });
 }
 
 export const digested = (bytes: Uint8Array) => ({ sha256: sha256Of(bytes), sizeBytes: bytes.length });
@@ -48,8 +49,12 @@ export function recordOf(path: string, revision: number, content: ReturnType<typ
 }
 
 /** Writes a pack with these revisions of each path, and a receipt for each. */
-export async function packOf(packs: Packs, files: Record<string, readonly Buffer[]>): Promise<PackRef> {
-  await using writer = await newWriter(packs);
+export async function packOf(
+  packs: Packs,
+  files: Record<string, readonly Buffer[]>,
+  order?: KeyOrder,
+): Promise<PackRef> {
+  await using writer = await newWriter(packs, order);
   for (const [path, revisions] of Object.entries(files)) {
     const changes = [];
     for (const [at, bytes] of revisions.entries()) {

@@ -11,23 +11,27 @@ import { remove, start, textOf } from "./repairs.js";
 // The stored volumes belong to root, and another owner would be a change from outside.
 runReplicasAsRoot();
 
-for (const lost of ["format", "history/manifests", "{format,history/manifests}"])
-  test(`I21: a volume that has lost ${lost} keeps the feature exact-trees`, {
-    skip: !IS_ROOT && "needs root",
-  }, async (t) => {
-    const { root, site } = await start(t);
-    execFileSync("tar", [
-      "-xpzf",
-      path.join(import.meta.dirname, "../../../../test/formats/3-exact-trees.tar.gz"),
-      "-C",
-      root,
-    ]);
-    remove(root, lost);
-    await site.repair();
-    assert.match(readFileSync(`${root}/.safefile/format`, "utf8"), /exact-trees/);
-    const manifests = `${root}/.safefile/history/manifests`;
-    assert.match(readFileSync(`${manifests}/${readdirSync(manifests)[0]}`, "utf8"), /"exactTrees":true/);
-  });
+for (const [feature, field] of [
+  ["exact-trees", "exactTrees"],
+  ["path-order", "pathOrder"],
+] as const)
+  for (const lost of ["format", "history/manifests", "{format,history/manifests}"])
+    test(`I21: a volume that has lost ${lost} keeps the feature ${feature}`, {
+      skip: !IS_ROOT && "needs root",
+    }, async (t) => {
+      const { root, site } = await start(t);
+      execFileSync("tar", [
+        "-xpzf",
+        path.join(import.meta.dirname, `../../../../test/formats/3-${feature}.tar.gz`),
+        "-C",
+        root,
+      ]);
+      remove(root, lost);
+      await site.repair();
+      assert.match(readFileSync(`${root}/.safefile/format`, "utf8"), new RegExp(feature));
+      const manifests = `${root}/.safefile/history/manifests`;
+      assert.match(readFileSync(`${manifests}/${readdirSync(manifests)[0]}`, "utf8"), new RegExp(`"${field}":true`));
+    });
 
 for (const [name, lost] of [
   ["1", "{format,batons,generations}"],

@@ -1,0 +1,65 @@
+/** The features of format 3 that a volume gets at their first use (docs/internals/storage-format.md). */
+import { OlderReplicaError } from "../errors/index.js";
+import type { HistoryDependencies } from "../history/dependencies.js";
+import type { Manifest } from "../history/manifest/manifest.js";
+import { membersOf } from "../storage/journal/members.js";
+import { EXACT_TREES, openFormat, PATH_ORDER, writeFormat } from "../storage/protocol/format.js";
+import { identityOf } from "../storage/protocol/incarnation.js";
+import { isFull, orFromReserve } from "../volume/spending.js";
+import type { Volume } from "../volume/volume.js";
+import { allows, type Feature, hasColdPaths } from "./capabilities.js";
+
+const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER };
+/** The records of fewer paths fit the cache in any order, so such a volume stays open to version 0.4.0. */
+export const PATH_ORDER_PATHS_MIN = 10_000;
+
+/** The features that `.safefile/format` must list beside this manifest. */
+export const featuresOf = (manifest: Manifest): string[] =>
+  Object.entries(NAMES).flatMap(([feature, name]) => (allows(manifest, feature as Feature) ? name : []));
+
+/**
+ * Gives the volume the feature, unless it has it. Any replica may repeat this after any step. Throws OlderReplicaError,
+ * whose sentence begins with `what`. `upgrade` brings the volume to format 3.
+ *
+ * An older version registers as a member, and then reads `format` again before it takes changes. These steps go the
+ * other way round: so it refuses the format, or is seen by the second look. One that a full volume has kept from
+ * registering fails at the manifest.
+ */
+export async function beginFeature(
+  { volume, archive: { manifests } }: Pick<HistoryDependencies, "volume" | "archive">,
+  feature: Feature,
+  what: string,
+  upgrade?: () => Promise<void>,
+): Promise<void> {
+  if (allows(manifests.known.manifest, feature)) return;
+  if (allows((await manifests.durable()).manifest, feature)) return;
+  await refuseOlder(volume, NAMES[feature], what);
+  await upgrade?.();
+  const format = await openFormat(volume);
+  const features = [...new Set([...format.features, NAMES[feature]])];
+  await orFromReserve(() => writeFormat(volume, { ...format, features }));
+  await refuseOlder(volume, NAMES[feature], what);
+  await manifests.update((now) => (now[feature] ? undefined : { ...now, [feature]: true }));
+}
+
+/** Gives a large history the feature `path-order`. Beside an older replica or without room, a later call does. */
+export async function beginPathOrderIfDue(dependencies: HistoryDependencies): Promise<void> {
+  const { manifest } = dependencies.archive.manifests.known;
+  if (allows(manifest, "pathOrder") || !hasColdPaths(manifest)) return;
+  const paths = manifest.packs.reduce((sum, { counts, changes }) => sum + (counts?.paths ?? changes), 0);
+  if (paths < PATH_ORDER_PATHS_MIN) return;
+  try {
+    await beginFeature(dependencies, "pathOrder", "A pack in path order");
+  } catch (error) {
+    if (!(error instanceof OlderReplicaError) && !isFull(error)) throw error;
+  }
+}
+
+async function refuseOlder(volume: Volume, name: string, what: string): Promise<void> {
+  for (const member of await membersOf(volume))
+    if (!(await identityOf(volume, member))?.features?.includes(name))
+      throw new OlderReplicaError(
+        `${what} needs the feature ${name} of the volume's format, ` +
+          `and the replica ${member} runs a version that cannot read it.`,
+      );
+}

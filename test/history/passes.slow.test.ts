@@ -1,0 +1,108 @@
+/** What a pass over a tree reads. A small cache gives a small tree the proportions of a large one. */
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { test } from "node:test";
+import { CACHES } from "../../services/memory/consumers.js";
+import type { FilePath } from "../../services/model/path.js";
+import { beginFeature } from "../../services/old-formats/features.js";
+import { alarmScene } from "../capture/alarms/scene.js";
+import { all, plant } from "../capture/engine/scene.js";
+import { countPackReads, type PackReads } from "../support/pack-reads.js";
+import { policy } from "./kept.js";
+
+const FILES = 2_100;
+const ROUNDS = 3;
+Object.assign(CACHES.packTables, { limit: 16 * 16 * 1024 });
+
+const paths = Array.from({ length: FILES }, (_, at) => `s/${at % 20}/${at}` as FilePath);
+const filesOf = (some: readonly string[], text: string) => Object.fromEntries(some.map((path) => [path, text + path]));
+
+function assertOnePass(reads: PackReads, recordsMax: number): void {
+  const { blocks, distinctBlocks, records } = reads;
+  assert(distinctBlocks > 32 && blocks <= 1.2 * distinctBlocks && records <= recordsMax, JSON.stringify(reads));
+}
+
+test("a pass unpacks each block about once, when each pack has paths of the whole tree, and after a merge", async (t) => {
+  const { root, core, capture, shell } = await alarmScene(t, 100);
+  const { archive, history } = core;
+  await capture("s", ":");
+  await beginFeature(core, "pathOrder", "This test");
+  for (let round = 0; round < ROUNDS; round++) {
+    plant(
+      root,
+      filesOf(
+        paths.filter((_, at) => at % ROUNDS === round),
+        "first",
+      ),
+    );
+    await capture("s");
+  }
+  const reads = countPackReads(t);
+  const heads = await all(archive.headsIn("s"));
+  // New change times make the comparison read each record.
+  shell("s", "chmod -R u+r .");
+  const passes = [
+    async () => {
+      for (const head of heads) assert(await archive.changeAt(head));
+    },
+    async () => {
+      for (const { path, revision } of heads.toReversed()) assert(await archive.at(path, revision));
+    },
+    () => all(core.captures.differences({ tree: "s" as FilePath })),
+  ];
+  for (const isMerged of [false, true]) {
+    if (isMerged) await history.compact({ mergeAll: true });
+    assert.equal(archive.manifests.known.manifest.packs.length === 1, isMerged);
+    for (const pass of passes) {
+      archive.packs[Symbol.dispose]();
+      const counted = await reads.during(pass);
+      t.diagnostic(JSON.stringify(counted));
+      assertOnePass(counted, heads.length);
+    }
+  }
+});
+
+test("a prune that removes nothing and the capture of a deleted tree read no records", async (t) => {
+  const { root, core, capture, alarmsOf } = await alarmScene(t, 100);
+  const { archive, history } = core;
+  // The pack of this capture stays in hash order.
+  plant(root, filesOf(paths, "first"));
+  await capture("s");
+  await beginFeature(core, "pathOrder", "This test");
+  const reads = countPackReads(t);
+  const { leaves } = await reads.during(() => all(archive.headsIn("s")));
+
+  fs.rmSync(`${root}/s`, { recursive: true });
+  const deletion = await reads.during(() => capture("s"));
+  const [alarm, another] = await alarmsOf("s");
+  assert(alarm && !another);
+  // The walk, the census, and the check of the heads. The one record is that of the tree itself.
+  assert(deletion.records <= 1 && deletion.leaves <= 3.5 * leaves, JSON.stringify({ deletion, leaves }));
+
+  const { revisions } = await history.usage();
+  const { records, contentBlocks } = await reads.during(async () => {
+    const { revisionsSeen, revisionsRemoved } = await history.applyRetention({ path: "", dryRun: false });
+    assert.deepEqual([revisionsSeen, revisionsRemoved], [revisions, 0]);
+  });
+  assert.deepEqual([records, contentBlocks], [0, 0]);
+});
+
+test("a prune judges the revisions of a path in packs of both orders together", async (t) => {
+  const { core } = await alarmScene(t, 100);
+  const some = paths.slice(0, 8);
+  for (const revision of [1, 2, 3, 4]) {
+    if (revision === 3) await beginFeature(core, "pathOrder", "This test");
+    for (const path of some) await core.write(path, `${revision} ${path}`);
+    if (revision % 2 === 0) await core.history.compact();
+  }
+  const orders = () => core.archive.manifests.known.manifest.packs.map(({ isInPathOrder }) => isInPathOrder);
+  assert.deepEqual(orders(), [undefined, true]);
+  await core.history.setPolicies(() => [policy({ last: 3 })]);
+  const { revisionsSeen, removed } = await core.history.applyRetention({ path: "", dryRun: false });
+  assert.equal(revisionsSeen, (await core.history.usage()).revisions + some.length);
+  assert.deepEqual(
+    removed.map(({ path, last }) => `${path} ${last}`),
+    some.map((path) => `${path} 1`),
+  );
+  assert.deepEqual(orders(), [true]);
+});
