@@ -12,14 +12,15 @@ import { policy } from "./kept.js";
 
 const FILES = 2_100;
 const ROUNDS = 3;
-Object.assign(CACHES.packTables, { limit: 16 * 16 * 1024 });
+const CACHED_BLOCKS = 8;
+Object.assign(CACHES.packTables, { limit: CACHED_BLOCKS * 16 * 1024 });
 
 const paths = Array.from({ length: FILES }, (_, at) => `s/${at % 20}/${at}` as FilePath);
 const filesOf = (some: readonly string[], text: string) => Object.fromEntries(some.map((path) => [path, text + path]));
 
 function assertOnePass(reads: PackReads, recordsMax: number): void {
   const { blocks, distinctBlocks, records } = reads;
-  assert(distinctBlocks > 32 && blocks <= 1.2 * distinctBlocks && records <= recordsMax, JSON.stringify(reads));
+  assert(distinctBlocks > 3 * CACHED_BLOCKS && blocks <= 1.2 * distinctBlocks && records <= recordsMax, JSON.stringify(reads));
 }
 
 test("a pass unpacks each block about once, when each pack has paths of the whole tree, and after a merge", async (t) => {
@@ -48,15 +49,15 @@ test("a pass unpacks each block about once, when each pack has paths of the whol
     async () => {
       for (const { path, revision } of heads.toReversed()) assert(await archive.at(path, revision));
     },
-    () => all(core.captures.differences({ tree: "s" as FilePath })),
   ];
+  // It runs once, since it leaves the decoded records in a cache.
+  const compare = () => all(core.captures.differences({ tree: "s" as FilePath }));
   for (const isMerged of [false, true]) {
     if (isMerged) await history.compact({ mergeAll: true });
     assert.equal(archive.manifests.known.manifest.packs.length === 1, isMerged);
-    for (const pass of passes) {
+    for (const pass of isMerged ? [...passes, compare] : passes) {
       archive.packs[Symbol.dispose]();
       const counted = await reads.during(pass);
-      t.diagnostic(JSON.stringify(counted));
       assertOnePass(counted, heads.length);
     }
   }
