@@ -11,7 +11,7 @@ import { allows, type Feature, hasColdPaths } from "./capabilities.js";
 
 const NAMES: Record<Feature, string> = { exactTrees: EXACT_TREES, pathOrder: PATH_ORDER };
 /** The records of fewer paths fit the cache in any order, so such a volume stays open to version 0.4.0. */
-export const PATH_ORDER_PATHS_MIN = 10_000;
+const PATH_ORDER_PATHS_MIN = 10_000;
 
 /** The features that `.safefile/format` must list beside this manifest. */
 export const featuresOf = (manifest: Manifest): string[] =>

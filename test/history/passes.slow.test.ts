@@ -20,10 +20,13 @@ const filesOf = (some: readonly string[], text: string) => Object.fromEntries(so
 
 function assertOnePass(reads: PackReads, recordsMax: number): void {
   const { blocks, distinctBlocks, records } = reads;
-  assert(distinctBlocks > 3 * CACHED_BLOCKS && blocks <= 1.2 * distinctBlocks && records <= recordsMax, JSON.stringify(reads));
+  assert(
+    distinctBlocks > 3 * CACHED_BLOCKS && blocks <= 1.2 * distinctBlocks && records <= recordsMax,
+    JSON.stringify(reads),
+  );
 }
 
-test("a pass unpacks each block about once, when each pack has paths of the whole tree, and after a merge", async (t) => {
+test("a pass unpacks each block about once, in packs that span the tree, and after a merge", async (t) => {
   const { root, core, capture, shell } = await alarmScene(t, 100);
   const { archive, history } = core;
   await capture("s", ":");

@@ -44,7 +44,7 @@ export class DueRewrites {
     return sets;
   }
 
-  /** Whether a pack alone is worth the copying. `isEager` overrides a mirror's thrift for its order only. */
+  /** Whether a pack alone is worth the copying. Beside a mirror, path order is a reason only if `isEager`. */
   async isDue(pack: ListedPack, expired: Tally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;

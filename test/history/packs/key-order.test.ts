@@ -55,7 +55,7 @@ test("an encrypted pack in path order shows no path, and the script reads it", a
   assert.equal(String(printed), "1 secret-name");
 });
 
-test("I18: a pack keeps its path order without its header or its end, and a lost path never counts as absent", async (t) => {
+test("I18: a pack in path order reads without its header or end, and no lost path counts as absent", async (t) => {
   const { volume, directory } = await shelf(t);
   const packs = new Packs(volume);
   const many = Array.from({ length: 300 }, (_, at) => Buffer.from(String(at)));
