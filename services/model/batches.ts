@@ -1,9 +1,8 @@
 import { allOf, batchesOf } from "./each.js";
+import type { Items } from "./sequences.js";
 
 /** Enough paths at once that their calls share trips to the volume and to Redis. */
 export const BATCH = 64;
-
-type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
 /**
  * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so that

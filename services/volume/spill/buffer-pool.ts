@@ -1,0 +1,77 @@
+import { yieldIfDue } from "../../model/event-loop.js";
+import { SPILL_LIMITS } from "./limits.js";
+import type { PageFile } from "./page-file.js";
+
+/** An eviction goes on down to this share of the limit, so that it is rare. */
+const KEPT_SHARE = 3 / 4;
+/** `onHeld` hears of changes from this size on. */
+const REPORTED_BYTES = 64 * 1024;
+
+/** Values that are in memory as objects, and can move into pages. */
+export interface Resident {
+  heldBytes: number;
+  usedAt: number;
+  /** Runs within `BufferPool.exclusive`, and calls `release` before its first `await`. */
+  evict(): Promise<void>;
+}
+
+/** Counts what the collections of one `Spill` hold, and evicts the least recently used at the limit. */
+export class BufferPool {
+  private last: Promise<unknown> = Promise.resolve();
+  private readonly residents = new Set<Resident>();
+  private residentBytes = 0;
+  private reportedBytes = 0;
+  private clock = 0;
+
+  constructor(
+    readonly pages: PageFile,
+    private readonly onHeld: (bytes: number) => void,
+  ) {}
+
+  /**
+   * Orders all moves between memory and pages, so that no reader meets values that are in neither. A move that has
+   * failed may have lost values, so all later ones fail, too.
+   */
+  exclusive<Result>(move: () => Promise<Result>): Promise<Result> {
+    const done = this.last.then(move);
+    this.last = done.then(() => undefined);
+    this.last.catch(() => undefined);
+    return done;
+  }
+
+  get idle(): Promise<unknown> {
+    return this.last.catch(() => undefined);
+  }
+
+  use(resident: Resident, moreBytes = 0): void {
+    if (resident.heldBytes === 0) this.residents.add(resident);
+    resident.usedAt = ++this.clock;
+    resident.heldBytes += moreBytes;
+    this.residentBytes += moreBytes;
+  }
+
+  release(resident: Resident): void {
+    this.residents.delete(resident);
+    this.residentBytes -= resident.heldBytes;
+    resident.heldBytes = 0;
+  }
+
+  /** Await this after `use`, outside of `exclusive`. */
+  trim(): Promise<void> | undefined {
+    const heldBytes = this.residentBytes + this.pages.memoryBytes;
+    if (Math.abs(heldBytes - this.reportedBytes) >= REPORTED_BYTES) {
+      this.onHeld(heldBytes);
+      this.reportedBytes = heldBytes;
+    }
+    return this.residentBytes > SPILL_LIMITS.residentBytes ? this.exclusive(() => this.evict()) : undefined;
+  }
+
+  private async evict(): Promise<void> {
+    if (this.residentBytes <= SPILL_LIMITS.residentBytes) return;
+    for (const resident of [...this.residents].sort((one, other) => one.usedAt - other.usedAt)) {
+      if (this.residentBytes <= KEPT_SHARE * SPILL_LIMITS.residentBytes) return;
+      if (this.residents.has(resident)) await resident.evict();
+      await yieldIfDue();
+    }
+  }
+}

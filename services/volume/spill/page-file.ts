@@ -1,0 +1,96 @@
+import { deserialize, serialize } from "node:v8";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { ulid } from "ulid";
+import { isRefusal } from "../../errors/errno.js";
+import { historyOf, inHistory } from "../history-root.js";
+import { isFull } from "../spending.js";
+import { codeOf, type Handle, type Volume } from "../volume.js";
+import { SPILL_LIMITS } from "./limits.js";
+
+const MIB = 1024 * 1024;
+const ZSTD = { params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 } };
+/** The file grows by this much between two checks of the free space. */
+const GROWTH_BYTES = 4 * MIB;
+/** The file leaves this much free, and a multiple of its own size: the work that it prepares needs the space more. */
+const LEFT_FREE = { bytes: 64 * MIB, factor: 4 };
+/** Slots are multiples of this, so that a freed one fits later pages. */
+const SLOT_BYTES = 1024;
+
+/** A compressed value: its bytes, or where the file has them. */
+export type Page = Uint8Array | { readonly at: number; readonly sizeBytes: number };
+
+const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil(sizeBytes / SLOT_BYTES);
+
+/**
+ * Keeps compressed pages: the first in memory, and the others in a file without a name, which no kill leaves behind.
+ * On a volume that is nearly full or read-only they stay in memory. The calls of `write` must not overlap.
+ */
+export class PageFile implements AsyncDisposable {
+  memoryBytes = 0;
+  fileBytes = 0;
+  isVolumeFull = false;
+  private allowedBytes = 0;
+  private handle: Handle | undefined;
+  /** The positions of freed slots, by their size. */
+  private readonly freeSlots = new Map<number, number[]>();
+
+  constructor(private readonly volume: Volume) {}
+
+  async write(value: unknown): Promise<Page> {
+    // A copy, since zlib returns a view of a larger buffer.
+    const bytes = new Uint8Array(zstdCompressSync(serialize(value), ZSTD));
+    if (this.memoryBytes + bytes.length > SPILL_LIMITS.compressedBytes && !this.isVolumeFull) {
+      const at = await this.store(bytes).catch((error: unknown) =>
+        isFull(error) || isRefusal(codeOf(error)) ? undefined : Promise.reject(error),
+      );
+      if (at !== undefined) return { at, sizeBytes: bytes.length };
+      this.isVolumeFull = true;
+    }
+    this.memoryBytes += bytes.length;
+    return bytes;
+  }
+
+  async read<Value>(page: Page): Promise<Value> {
+    if (page instanceof Uint8Array) return deserialize(zstdDecompressSync(page));
+    const bytes = new Uint8Array(page.sizeBytes);
+    await this.handle?.read(bytes, page.at);
+    return await this.read(bytes);
+  }
+
+  free(page: Page): void {
+    if (page instanceof Uint8Array) this.memoryBytes -= page.length;
+    else if (!this.freeSlots.get(slotBytesOf(page.sizeBytes))?.push(page.at))
+      this.freeSlots.set(slotBytesOf(page.sizeBytes), [page.at]);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.handle?.[Symbol.asyncDispose]();
+  }
+
+  private async store(bytes: Uint8Array): Promise<number | undefined> {
+    const slotBytes = slotBytesOf(bytes.length);
+    const at = this.freeSlots.get(slotBytes)?.pop() ?? (await this.grow(slotBytes));
+    if (at !== undefined) await (this.handle ?? (await this.create())).write(bytes, at);
+    return at;
+  }
+
+  /** Returns the position of a new slot; undefined if the volume cannot spare it. */
+  private async grow(slotBytes: number): Promise<number | undefined> {
+    const at = this.fileBytes;
+    if (at + slotBytes > this.allowedBytes) {
+      const room = await historyOf(this.volume).space?.().room();
+      if (room && room.freeBytes < LEFT_FREE.bytes + LEFT_FREE.factor * at) return undefined;
+      this.allowedBytes = at + GROWTH_BYTES;
+    }
+    this.fileBytes += slotBytes;
+    return at;
+  }
+
+  private async create(): Promise<Handle> {
+    const { volume } = this;
+    const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
+    this.handle = await volume.create(name);
+    await volume.unlink(name);
+    return this.handle;
+  }
+}

@@ -1,0 +1,163 @@
+import { byText, yieldIfDue } from "../../model/event-loop.js";
+import { type Items, partitionPoint } from "../../model/sequences.js";
+import type { BufferPool, Resident } from "./buffer-pool.js";
+import { SPILL_LIMITS } from "./limits.js";
+import type { Page } from "./page-file.js";
+import { SpillList } from "./spill-list.js";
+import { weightOf } from "./weight.js";
+
+/** What a `Map` takes for an entry, beside key and value. */
+const ENTRY_BYTES = 32;
+
+const bytesOf = (key: string, value: unknown): number =>
+  value === undefined ? 0 : ENTRY_BYTES + weightOf(key) + weightOf(value);
+const byKey = (one: readonly [string, unknown], other: readonly [string, unknown]) => byText(one[0], other[0]);
+
+/** The entries from `firstKey` up to that of the next leaf. It has a page only while that holds just these entries. */
+class Leaf<Key extends string, Value> implements Resident {
+  heldBytes = 0;
+  usedAt = 0;
+  entries: Map<Key, Value> | undefined = new Map();
+  private page: Page | undefined;
+  private evictedBytes = 0;
+
+  constructor(
+    private readonly pool: BufferPool,
+    readonly firstKey: string,
+  ) {}
+
+  /** Undefined deletes the entry. */
+  put(key: Key, value: Value | undefined): void {
+    const entries = this.entries!;
+    this.pool.use(this, bytesOf(key, value) - bytesOf(key, entries.get(key)));
+    if (value === undefined) entries.delete(key);
+    else entries.set(key, value);
+    this.dropPage();
+  }
+
+  /** Moves the upper half into a new leaf. */
+  split(): Leaf<Key, Value> {
+    const moved = [...this.entries!].sort(byKey).slice(this.entries!.size >> 1);
+    const upper = new Leaf<Key, Value>(this.pool, moved[0]![0]);
+    for (const [key, value] of moved) {
+      this.put(key, undefined);
+      upper.put(key, value);
+    }
+    return upper;
+  }
+
+  async evict(): Promise<void> {
+    const { entries } = this;
+    this.entries = undefined;
+    this.evictedBytes = this.heldBytes;
+    this.pool.release(this);
+    this.page ??= await this.pool.pages.write(entries);
+  }
+
+  async load(): Promise<void> {
+    this.entries = await this.pool.pages.read(this.page!);
+    this.pool.use(this, this.evictedBytes);
+  }
+
+  dropPage(): void {
+    if (this.page) this.pool.pages.free(this.page);
+    this.page = undefined;
+  }
+}
+
+/**
+ * A map of any size: a B+ tree of two levels, whose root stays in memory with one key for some hundred entries. A key
+ * near a recent one is found in memory, as in a pass over a tree. Any other may cost a page. Calls may overlap.
+ */
+export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, Value]>, Disposable {
+  size = 0;
+  private readonly leaves: Leaf<Key, Value>[];
+
+  constructor(private readonly pool: BufferPool) {
+    this.leaves = [new Leaf(pool, "")];
+  }
+
+  get(key: Key): Promise<Value | undefined> {
+    return this.withLeaf(key, ({ entries }) => entries!.get(key));
+  }
+
+  has(key: Key): Promise<boolean> {
+    return this.withLeaf(key, ({ entries }) => entries!.has(key));
+  }
+
+  /** Replaces a value atomically, and returns the old one. Undefined stands for no entry. Values must not change. */
+  update(key: Key, change: (old: Value | undefined) => Value | undefined): Promise<Value | undefined> {
+    return this.withLeaf(key, (leaf) => {
+      const old = leaf.entries!.get(key);
+      const value = change(old);
+      if (value === old) return old;
+      leaf.put(key, value);
+      this.size += Number(value !== undefined) - Number(old !== undefined);
+      if (leaf.heldBytes > SPILL_LIMITS.leafBytes && leaf.entries!.size > 1)
+        this.leaves.splice(this.indexOf(key) + 1, 0, leaf.split());
+      return old;
+    });
+  }
+
+  set(key: Key, value: Value): Promise<Value | undefined> {
+    return this.update(key, () => value);
+  }
+
+  delete(key: Key): Promise<Value | undefined> {
+    return this.update(key, () => undefined);
+  }
+
+  /** For entries in no order: it sorts them first. */
+  async setAll(entries: Items<readonly [Key, Value]>): Promise<this> {
+    using sorted = await new SpillList<readonly [Key, Value]>(this.pool, byKey).pushAll(entries);
+    for await (const [key, value] of sorted) await this.set(key, value);
+    return this;
+  }
+
+  /** In the order of the keys. It may miss the changes that are made meanwhile. */
+  async *[Symbol.asyncIterator](): AsyncGenerator<[Key, Value]> {
+    for (let from: string | undefined = ""; from !== undefined; await yieldIfDue())
+      yield* await this.withLeaf(from, ({ entries, firstKey }) => {
+        from = this.leaves[this.indexOf(firstKey) + 1]?.firstKey;
+        return [...entries!].sort(byKey);
+      });
+  }
+
+  async *keys(): AsyncGenerator<Key> {
+    for await (const [key] of this) yield key;
+  }
+
+  [Symbol.dispose](): void {
+    for (const leaf of this.leaves.splice(0)) {
+      leaf.dropPage();
+      this.pool.release(leaf);
+    }
+  }
+
+  private indexOf(key: string): number {
+    return partitionPoint(this.leaves, ({ firstKey }) => firstKey <= key) - 1;
+  }
+
+  private async withLeaf<Result>(key: string, act: (leaf: Leaf<Key, Value>) => Result): Promise<Result> {
+    const leaf = this.leaves[this.indexOf(key)]!;
+    if (leaf.entries) this.pool.use(leaf);
+    const result = leaf.entries ? act(leaf) : await this.pool.exclusive(() => this.withLoaded(key, act));
+    const trimming = this.pool.trim();
+    if (trimming) await trimming;
+    return result;
+  }
+
+  /** Another call may split the leaf once it is loaded, so the key is looked up again. Both halves are in memory. */
+  private async withLoaded<Result>(key: string, act: (leaf: Leaf<Key, Value>) => Result): Promise<Result> {
+    const leaf = this.leaves[this.indexOf(key)]!;
+    if (!leaf.entries) await leaf.load();
+    return act(this.leaves[this.indexOf(key)]!);
+  }
+}
+
+export class SpillSet<Key extends string> extends SpillMap<Key, true> {
+  /** False if the key was there already. */
+  async add(key: Key): Promise<boolean> {
+    return !(await this.set(key, true));
+  }
+}

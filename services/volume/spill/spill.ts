@@ -1,0 +1,62 @@
+import type { Items } from "../../model/sequences.js";
+import type { Volume } from "../volume.js";
+import { BufferPool } from "./buffer-pool.js";
+import { PageFile } from "./page-file.js";
+import { type Compare, SpillList } from "./spill-list.js";
+import { SpillMap, SpillSet } from "./spill-map.js";
+
+export type { SpillList, SpillMap, SpillSet };
+
+/**
+ * Makes the lists, maps and sets of one piece of work whose size only a tree bounds. They share a fixed amount of
+ * memory (limits.ts), and what exceeds it goes into compressed pages. Small work never encodes or writes anything.
+ *
+ * Values are plain data, as `v8.serialize` takes it. All collections end with the spill. Disposing of one earlier
+ * gives its pages to the others.
+ */
+export class Spill implements AsyncDisposable {
+  private readonly pool: BufferPool;
+
+  /** `onHeld` hears how many bytes are in memory, and throws if they are too many. */
+  constructor(volume: Volume, onHeld: (bytes: number) => void = () => undefined) {
+    this.pool = new BufferPool(new PageFile(volume), onHeld);
+  }
+
+  /** What it takes of the history's disk until it ends. */
+  get fileBytes(): number {
+    return this.pool.pages.fileBytes;
+  }
+
+  /** Whether it keeps pages in memory because the volume has no space for them. */
+  get isVolumeFull(): boolean {
+    return this.pool.pages.isVolumeFull;
+  }
+
+  list<Item>(compare?: Compare<Item>): SpillList<Item> {
+    return new SpillList(this.pool, compare);
+  }
+
+  listOf<Item>(items: Items<Item>, compare?: Compare<Item>): Promise<SpillList<Item>> {
+    return this.list(compare).pushAll(items);
+  }
+
+  map<Key extends string, Value>(): SpillMap<Key, Value> {
+    return new SpillMap(this.pool);
+  }
+
+  set<Key extends string>(): SpillSet<Key> {
+    return new SpillSet(this.pool);
+  }
+
+  /** The set of all that `pick` returns. */
+  async setOf<Item, Key extends string>(items: Items<Item>, pick: (item: Item) => readonly Key[]) {
+    const set = this.set<Key>();
+    for await (const item of items) for (const key of pick(item)) await set.add(key);
+    return set;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.pool.idle;
+    await this.pool.pages[Symbol.asyncDispose]();
+  }
+}
