@@ -78,8 +78,8 @@ export const CALLS = {
   downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
   diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
-  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 900, ...unbounded },
-  imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...unbounded },
+  plans: { what: "the plan of a restore, undo or import", unit: "byte that has not spilled", unitBytes: 1, ...refused },
+  imports: { what: "an archive that is being received", unit: "byte that has not spilled", unitBytes: 1, ...refused },
   exports: {
     what: "an export, also for `get -r`",
     unit: "entry, and 8 more for each of the first 1,024",

@@ -2,6 +2,11 @@
 
 export type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
+/** Calls `open` anew for each pass. */
+export const repeatable = <Item>(open: () => AsyncIterator<Item>): AsyncIterable<Item> => ({
+  [Symbol.asyncIterator]: open,
+});
+
 /** Leaves out the results that are undefined. */
 export const mapped = <Item, Result>(
   items: Items<Item>,
@@ -15,8 +20,11 @@ export const mapped = <Item, Result>(
   },
 });
 
-export const chained = <Item>(...all: readonly Items<Item>[]): AsyncIterable<Item> =>
-  flattened(all);
+/** Empty arrays are left out, so that a single sequence is read without a further layer. */
+export function chained<Item>(...all: readonly Items<Item>[]): Items<Item> {
+  const filled = all.filter((items) => !Array.isArray(items) || items.length > 0);
+  return filled.length === 1 ? filled[0]! : flattened(filled);
+}
 
 export const flattened = <Item>(batches: Items<Items<Item>>): AsyncIterable<Item> => ({
   async *[Symbol.asyncIterator]() {
@@ -39,15 +47,4 @@ export async function* runsOf<Item, Key>(
   } finally {
     await source.return?.();
   }
-}
-
-/** How many items at the start satisfy `isBefore`, by binary search. No later one may satisfy it. */
-export function partitionPoint<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
-  let low = 0;
-  for (let high = items.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (isBefore(items[middle]!)) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -70,7 +70,7 @@ export class Comparison {
         const maker = { identity: "", signal: new AbortController().signal, linkRights: this.intents.linkRights };
         await this.dependencies.contents?.checkExpected(intent, maker);
       }
-      if (source?.hardLinkId && !selected.isAsThen) this.noteName(source.hardLinkId, source, live, step);
+      if (source?.hardLinkId && !selected.isAsThen) await this.noteName(source.hardLinkId, source, live, step);
       return step.change && hasContent(live?.type) ? { ...step, liveBytes: live?.sizeBytes } : step;
     } catch (error) {
       // A drain is no failure of this path: the next runner makes the plan again.
@@ -79,16 +79,16 @@ export class Comparison {
     }
   }
 
-  private noteName(
+  private async noteName(
     id: string,
     source: SourceRevision,
     live: FileInfo | undefined,
     { path, action, change }: Step,
-  ): void {
-    if (change) this.hardLinks.add(id, { path, change });
+  ): Promise<void> {
+    if (change) await this.hardLinks.add(id, { path, change });
     else if (action === "UNCHANGED") {
       const again = this.job.request.overwrite === "always" ? this.changeTo(source, path) : undefined;
-      this.hardLinks.add(id, { path, liveId: live?.hardLinkId ?? path, change: again });
+      await this.hardLinks.add(id, { path, liveId: live?.hardLinkId ?? path, change: again });
     }
   }
 
@@ -104,7 +104,7 @@ export class Comparison {
     if (source?.type === "directory" && live?.type === "directory") return await this.withRights(source, live, idle);
     if (source) {
       const step = await this.toward(source, live, idle);
-      const isJoined = step.action === "UNCHANGED" && this.isJoined(selected, live);
+      const isJoined = step.action === "UNCHANGED" && (await this.isJoined(selected, live));
       return isJoined ? await this.toward(source, undefined, idle) : step;
     }
     if (!live || live.type === "other") return idle;
@@ -113,9 +113,9 @@ export class Comparison {
   }
 
   /** Whether the live file has got a name since the point that was another file then, or none. */
-  private isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): boolean {
+  private async isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): Promise<boolean> {
     if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
-    return source?.hardLinkId ? !this.hardLinks.claim(live.hardLinkId, source.hardLinkId) : knowsHardLinks === true;
+    return source?.hardLinkId ? !(await this.hardLinks.claim(live.hardLinkId, source.hardLinkId)) : knowsHardLinks === true;
   }
 
   /** A directory that is there gets back the rights that its own history has. A copy or an import leaves it alone. */

@@ -1,6 +1,8 @@
 import { hash } from "node:crypto";
+import { type Spill, type SpillSet } from "../volume/spill/spill.js";
+import { type Items } from "../model/sequences.js";
 import { BATCH, collected, inBatches } from "../model/batches.js";
-import { eachOf } from "../model/each.js";
+import { batchesOf, eachOf } from "../model/each.js";
 import { byText, setInSlices, sortedInSlices } from "../model/event-loop.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
@@ -13,29 +15,31 @@ import type { DirectoryState, Step } from "./step.js";
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
 const UNDATED_NAMED = 3;
 
-/** The present states of the directories whose entries `steps` change. Without `withTimes`, only of the missing ones. */
+/**
+ * The present states of the `touched` directories, to which it adds the parents of missing ones. Without `withTimes`,
+ * only of those that are missing.
+ */
 export async function statesBefore(
   dependencies: RestoreDependencies,
+  spill: Spill,
   directories: FoundDirectories,
-  steps: readonly Step[],
+  touched: SpillSet<string>,
   withTimes: boolean,
-): Promise<DirectoryState[]> {
-  const states: DirectoryState[] = [];
-  const seen = new Set([""]);
-  let paths = await setInSlices(steps, directoriesOf);
-  while (paths.size > 0) {
-    const fresh = [...paths].filter((path) => !seen.has(path)) as FilePath[];
-    paths = new Set();
-    const found = inBatches(
-      fresh,
-      async (path): Promise<DirectoryState | undefined> =>
-        (await directories.isThere(parentOf(path))) ? await stateAt(dependencies, path, withTimes) : { path },
-    );
-    for (const state of await collected(found)) {
-      states.push(state);
-      seen.add(state.path);
-      if (state.mtimeNs === undefined) paths.add(parentOf(state.path));
-    }
+): Promise<Items<DirectoryState>> {
+  const states = spill.list<DirectoryState>();
+  const stateOf = async (path: FilePath): Promise<DirectoryState | undefined> => {
+    if (path === "") return undefined;
+    return (await directories.isThere(parentOf(path))) ? await stateAt(dependencies, path, withTimes) : { path };
+  };
+  for (let next = await spill.listOf(touched.keys()); next.length > 0; ) {
+    using paths = next;
+    next = spill.list();
+    for await (const batch of inBatches(paths, (path) => stateOf(path as FilePath)))
+      for (const state of batch) {
+        await states.push(state);
+        const parent = parentOf(state.path);
+        if (state.mtimeNs === undefined && (await touched.add(parent))) await next.push(parent);
+      }
   }
   return states;
 }
@@ -69,13 +73,15 @@ async function namesIn({ volume }: RestoreDependencies, path: FilePath): Promise
 /** Gives directories the times of `states`. Tells for which of them the service lacks the right. */
 export async function dateDirectories(
   dependencies: RestoreDependencies,
-  states: readonly DirectoryState[],
+  states: Items<DirectoryState>,
 ): Promise<Pick<RestoreProgress, "directoryTimesNotKept" | "undatedPaths">> {
-  const refused: FilePath[] = [];
-  await eachOf(states, BATCH, async ({ path, mtimeNs, names }) => {
+  const refused = { directoryTimesNotKept: 0, undatedPaths: [] as FilePath[] };
+  const date = async ({ path, mtimeNs, names }: DirectoryState) => {
     if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(dependencies, path)))) return;
     const dating = unless(["ENOENT", "ENOTDIR"], dependencies.volume.dateDirectory(path, BigInt(mtimeNs)));
-    if (!(await succeeded(dating.catch(ignoreNotPlain), ["EACCES", "EPERM"]))) refused.push(path);
-  });
-  return { directoryTimesNotKept: refused.length, undatedPaths: refused.slice(0, UNDATED_NAMED) };
+    if (await succeeded(dating.catch(ignoreNotPlain), ["EACCES", "EPERM"])) return;
+    if (++refused.directoryTimesNotKept <= UNDATED_NAMED) refused.undatedPaths.push(path);
+  };
+  for await (const batch of batchesOf(states, BATCH)) await eachOf(batch, BATCH, date);
+  return refused;
 }

@@ -1,4 +1,6 @@
 import { collected, inBatches } from "../model/batches.js";
+import { type Spill, type SpillMap } from "../volume/spill/spill.js";
+import { flattened, type Items } from "../model/sequences.js";
 import { forEachInSlices, setInSlices } from "../model/event-loop.js";
 import { ancestorsOf, type FilePath, isWithin } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
@@ -14,32 +16,34 @@ import type { DirectoryState, Step } from "./step.js";
 export async function timesAfter(
   { rights }: RestoreDependencies,
   job: Job,
+  spill: Spill,
   directories: FoundDirectories,
-  steps: readonly Step[],
-  times: ReadonlyMap<FilePath, bigint>,
+  steps: Items<Step>,
+  times: SpillMap<FilePath, bigint>,
   timeOf?: (directory: FilePath) => Promise<bigint | undefined>,
-): Promise<DirectoryState[]> {
+): Promise<Items<DirectoryState>> {
   const { keepTimes, overwrite, archive, path, target } = job.request;
   if (!keepTimes) return [];
-  const touched = await setInSlices(steps, directoriesOf);
-  const paths = await setInSlices(times.keys(), (each) => [each]);
-  await forEachInSlices(touched, (each) => {
-    for (const directory of each ? [each as FilePath, ...ancestorsOf(each as FilePath)] : []) paths.add(directory);
-  });
-  await forEachInSlices(steps, ({ path, action, serves }) => {
-    const isGone = action === "DELETED" && !serves;
-    if (isGone || action === "LEFT" || action === "FAILED") paths.delete(path);
-  });
+  using touched = spill.set<string>();
+  using paths = await spill.setOf(times.keys(), (each) => [each]);
+  using leftOut = spill.set<FilePath>();
+  for await (const step of steps) {
+    for (const each of directoriesOf(step) as FilePath[])
+      if (each && (await touched.add(each))) for (const directory of [each, ...ancestorsOf(each)]) await paths.add(directory);
+    const { action, serves } = step;
+    if ((action === "DELETED" && !serves) || action === "LEFT" || action === "FAILED") await leftOut.add(step.path);
+  }
   const stateOf = async (directory: FilePath): Promise<DirectoryState | undefined> => {
+    if (await leftOut.has(directory)) return undefined;
     const live = await directories.at(directory).catch(() => undefined);
     const isThere = live?.type === "directory";
     const action = target !== undefined || archive ? "write" : "restore";
     const mayChange = () =>
       overwrite === "always" && isWithin(directory, target ?? path) && rights.allows(job, action, directory);
     if (isThere && !mayChange()) return undefined;
-    const mtimeNs = times.get(directory) ?? (await timeOf?.(directory));
-    if (mtimeNs === undefined || (isThere && live.mtimeNs === mtimeNs && !touched.has(directory))) return undefined;
+    const mtimeNs = (await times.get(directory)) ?? (await timeOf?.(directory));
+    if (mtimeNs === undefined || (isThere && live.mtimeNs === mtimeNs && !(await touched.has(directory)))) return undefined;
     return { path: directory, mtimeNs: String(mtimeNs) };
   };
-  return await collected(inBatches(paths, stateOf));
+  return await spill.listOf(flattened(inBatches(paths.keys(), stateOf)));
 }

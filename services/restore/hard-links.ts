@@ -1,4 +1,6 @@
-import { forEachInSlices, mapInSlices, setInSlices, yieldIfDue } from "../model/event-loop.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
+import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
+import { type Items, mapped } from "../model/sequences.js";
 import { inodeOfHardLink, storedHardLinkId } from "../model/hard-link.js";
 import type { FilePath } from "../model/path.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
@@ -15,26 +17,34 @@ interface Name {
   readonly change?: StepChange | undefined;
 }
 
+/** With the `hardLinkId` of its file. */
+type FileName = Name & { readonly id: string };
+
 /**
  * Finds the names of one file among the paths of a plan. One of them is right already, or is restored as usual. The others
  * come in a later wave, and become hard links of it.
  */
 export class HardLinks {
-  /** By `hardLinkId`. */
-  private readonly files = new Map<string, Name[]>();
+  /** The names that hold the right content, and from `applyTo` on also those that get it. */
+  private readonly names: SpillList<FileName>;
+  /** The names that need a change. They count only if the plan keeps their steps. */
+  private readonly changing: SpillMap<FilePath, FileName>;
   /** By the id of a live file with several names: the id of the one file of the point that it may stay. */
-  private readonly claims = new Map<string, string>();
+  private readonly claims: SpillMap<string, string>;
 
-  /** False if the live file stands for another file of the point already. */
-  claim(liveId: string, id: string): boolean {
-    if (!this.claims.has(liveId)) this.claims.set(liveId, id);
-    return this.claims.get(liveId) === id;
+  constructor(private readonly spill: Spill) {
+    this.names = spill.list(byFile);
+    this.changing = spill.map();
+    this.claims = spill.map();
   }
 
-  add(id: string, name: Name): void {
-    const names = this.files.get(id);
-    if (names) names.push(name);
-    else this.files.set(id, [name]);
+  /** False if the live file stands for another file of the point already. */
+  async claim(liveId: string, id: string): Promise<boolean> {
+    return ((await this.claims.update(liveId, (first = id) => first)) ?? id) === id;
+  }
+
+  async add(id: string, name: Name): Promise<void> {
+    await (name.liveId === undefined ? this.changing.set(name.path, { ...name, id }) : this.names.push({ ...name, id }));
   }
 
   /** For an undo, which meets only the paths that have changed: adds the names in its tree that have stayed as they were. */
@@ -43,45 +53,59 @@ export class HardLinks {
     job: Job,
     stop: AbortSignal,
   ): Promise<void> {
-    const inodes = await setInSlices(this.files.keys(), (id) => [inodeOfHardLink(id)]);
-    if (inodes.size === 0) return;
-    const planned = await setInSlices(this.files.values(), (names) => names.map(({ path }) => path));
+    if (this.changing.size === 0) return;
+    using ids = await this.spill.set<string>().setAll(mapped(this.changing, ([, { id }]) => [id, true] as const));
+    using inodes = await this.spill.setOf(ids.keys(), (id) => [String(inodeOfHardLink(id))]);
     await archive.refresh();
     for await (const { path, isLinked, inode } of archive.headsIn(job.request.tree ? job.request.path : "")) {
       stop.throwIfAborted();
       await yieldIfDue();
-      if (!isLinked || !inodes.has(inode) || planned.has(path) || !rights.allows(job, "read", path)) continue;
+      if (!isLinked || !(await inodes.has(String(inode))) || (await this.changing.has(path))) continue;
+      if (!rights.allows(job, "read", path)) continue;
       const { content, mtimeNs, revision } = (await revisions.head(path).catch(ignoreDamage))?.change ?? {};
       const id = content && storedHardLinkId(content, mtimeNs);
-      if (!id || !this.files.has(id) || (await files.peekAnyway(path))?.revision !== revision) continue;
-      this.add(id, { path, liveId: id });
-      inodes.delete(inode);
+      if (!id || !(await ids.has(id)) || (await files.peekAnyway(path))?.revision !== revision) continue;
+      await this.add(id, { path, liveId: id });
+      await inodes.delete(String(inode));
     }
   }
 
-  async applyTo(steps: readonly Step[]): Promise<readonly Step[]> {
-    const changes = new Map<FilePath, StepChange>();
-    const changed = await setInSlices(this.files.size > 0 ? steps : [], ({ path, change }) => (change ? [path] : []));
-    await forEachInSlices(this.files.values(), (all) => {
-      const names = all.filter(({ path, liveId }) => liveId !== undefined || changed.has(path));
-      if (names.length < 2) return;
-      const first = firstOf(names);
-      for (const { path, liveId, change } of names)
-        if (change && (liveId === undefined || liveId !== first.liveId))
-          changes.set(path, { ...change, hardLink: path === first.path ? {} : { of: first.path } });
-    });
+  /** Ends the search. The result reads `steps`. */
+  async applyTo(steps: Items<Step>): Promise<Items<Step>> {
+    using names = this.names;
+    using changing = this.changing;
+    for await (const { path, change } of changing.size > 0 ? steps : []) {
+      const name = change && (await changing.get(path));
+      if (name) await names.push(name);
+    }
+    const changes = await this.spill.map<FilePath, StepChange>().setAll(linkingChanges(names));
     if (changes.size === 0) return steps;
-    return await mapInSlices(steps, (step): Step => {
-      const change = step.change || step.action === "UNCHANGED" ? changes.get(step.path) : undefined;
+    return mapped(steps, async (step): Promise<Step> => {
+      const change = step.change || step.action === "UNCHANGED" ? await changes.get(step.path) : undefined;
       return change ? { ...step, action: "RESTORED", change } : step;
     });
   }
 }
 
 /** A live file that has other names comes first, since some of them may lie outside of the plan. */
-function firstOf(names: readonly Name[]): Name {
-  const rankOf = ({ path, liveId }: Name): number => (liveId === undefined ? 2 : Number(liveId === path));
-  return names.reduce((best, each) =>
-    rankOf(each) < rankOf(best) || (rankOf(each) === rankOf(best) && each.path < best.path) ? each : best,
-  );
+const rankOf = ({ path, liveId }: Name): number => (liveId === undefined ? 2 : Number(liveId === path));
+
+const byFile = (one: FileName, other: FileName): number =>
+  byText(one.id, other.id) || rankOf(one) - rankOf(other) || byText(one.path, other.path);
+
+/** The changes that link the names of each file to its first one. */
+async function* linkingChanges(names: Items<FileName>): AsyncGenerator<[FilePath, StepChange]> {
+  let first: FileName | undefined;
+  let others = 0;
+  for await (const name of names) {
+    if (name.id !== first?.id) {
+      first = name;
+      others = 0;
+      continue;
+    }
+    if (++others === 1 && first.change && first.liveId === undefined)
+      yield [first.path, { ...first.change, hardLink: {} }];
+    if (name.change && (name.liveId === undefined || name.liveId !== first.liveId))
+      yield [name.path, { ...name.change, hardLink: { of: first.path } }];
+  }
 }

@@ -1,6 +1,8 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
+import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
+import { type Items } from "../model/sequences.js";
 import { BATCH } from "../model/batches.js";
-import { eachOf } from "../model/each.js";
+import { batchesOf, eachOf } from "../model/each.js";
 import { forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
@@ -12,6 +14,8 @@ import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
 const OTHER_TYPE = "move it away, or restore in place with --delete-extra, which replaces an entry of another type";
+/** The parents of so many steps are looked at side by side. */
+const LOOK_AHEAD = 1_000;
 
 /** What a kind of job may do to make room. */
 export interface LayoutRules {
@@ -33,42 +37,54 @@ type Parent = Pick<StepChange, "mode" | "rights">;
  */
 export class TreeLayout {
   /** The type that a path has after the steps so far; "" for nothing. */
-  private readonly types = new Map<FilePath, string>();
-  private readonly steps: Step[] = [];
-  /** What the rules say of the missing parents, where that could be found out beforehand. */
+  private readonly types: SpillMap<FilePath, string>;
+  private readonly steps: SpillList<Step>;
+  /** What the rules say of the missing parents of the next steps, where that could be found out beforehand. */
   private readonly parents = new Map<FilePath, Parent>();
 
   constructor(
     private readonly dependencies: RestoreDependencies,
+    private readonly spill: Spill,
     private readonly intents: Intents,
     private readonly rules: LayoutRules,
     private readonly directories = new FoundDirectories(dependencies),
-  ) {}
+  ) {
+    this.types = spill.map();
+    this.steps = spill.list(byWave);
+  }
 
-  /** Returns all steps, in the order of their waves. */
-  async arrange(wanted: readonly Step[]): Promise<Step[]> {
-    await this.lookAhead(wanted);
-    for (const step of await sortedInSlices(wanted, byWave)) {
-      await yieldIfDue();
-      const steps = await this.fit(step).catch((error: unknown) => [failed(step, error)]);
-      for (const each of steps) {
-        this.steps.push(each);
-        if (each.change) this.types.set(each.path, each.action === "DELETED" ? "" : each.type);
+  /** Returns all steps, in the order of their waves. A layout does this once. */
+  async arrange(wanted: Items<Step>, stop: AbortSignal): Promise<SpillList<Step>> {
+    using _types = this.types;
+    using sorted = await this.spill.listOf(wanted, byWave);
+    for await (const batch of batchesOf(sorted, LOOK_AHEAD)) {
+      stop.throwIfAborted();
+      await this.lookAhead(batch);
+      for (const step of batch) {
+        await yieldIfDue();
+        for (const each of await this.fit(step).catch((error: unknown) => [failed(step, error)])) await this.add(each);
       }
     }
-    return await sortedInSlices(this.steps, byWave);
+    return this.steps;
+  }
+
+  private async add(step: Step): Promise<void> {
+    await this.steps.push(step);
+    if (step.change) await this.types.set(step.path, step.action === "DELETED" ? "" : step.type);
   }
 
   /** Looks at the parents of new entries side by side, since the steps are fitted one after the other. */
   private async lookAhead(wanted: readonly Step[]): Promise<void> {
+    this.parents.clear();
     const over = new Set<FilePath>();
     await forEachInSlices(wanted, ({ path, change, seen }) => {
-      if (change && seen === "") for (const at of ancestorsOf(path)) over.add(at);
+      if (change && seen === "" && !over.has(parentOf(path) as FilePath)) for (const at of ancestorsOf(path)) over.add(at);
     });
     // A directory with a step of its own has its rights there. If that step fails, `withParents` asks for them.
     await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));
     const look = async (path: FilePath): Promise<void> => {
-      if (!(await this.directories.at(path))) this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
+      if ((await this.types.has(path)) || (await this.directories.at(path))) return;
+      this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };
     // The step that needs an answer meets the same error, and reports it.
     await eachOf(over, BATCH, (path) => look(path).catch(() => undefined));
@@ -79,11 +95,13 @@ export class TreeLayout {
     this.intents.permit(step);
     if (!change || change.kind === "DELETE" || change.keepsDirectory) return [step];
     if (change.kind === "REMOVE_DIRECTORY") {
-      const inner = await this.emptying(path, path);
-      return inner ? [...inner.map((each) => ({ ...each, round: step.round })), step] : [left(step, NOT_EMPTY)];
+      using inner = this.spill.list<Step>();
+      if (!(await this.findEmpty(path, inner))) return [left(step, NOT_EMPTY)];
+      for await (const each of inner) await this.add({ ...each, round: step.round });
+      return [step];
     }
     if (seen === "")
-      return this.types.get(parentOf(path) as FilePath) === "directory" ? [step] : await this.withParents(step);
+      return (await this.types.get(parentOf(path) as FilePath)) === "directory" ? [step] : await this.withParents(step);
     return step.type !== "directory" && isFileState(seen) ? [step] : await this.replacing(step);
   }
 
@@ -97,23 +115,26 @@ export class TreeLayout {
     }
     if (seen !== "directory" || !mayReplace)
       throw new PathNotPlainError({ path, what: seen }, seen === "directory" ? OTHER_TYPE : undefined);
-    const inner = await this.emptying(path, path);
-    if (inner) return [...inner, await this.clearing(path, seen, path), { ...step, seen: "" }];
+    using inner = this.spill.list<Step>();
+    if (await this.findEmpty(path, inner)) {
+      const clearing = await this.clearing(path, seen, path);
+      for await (const each of inner) await this.add(each);
+      return [clearing, { ...step, seen: "" }];
+    }
     if (step.change?.undoTo !== undefined) return [left(step, NOT_EMPTY)];
     throw new PathNotPlainError({ path, what: "directory with entries that stay" });
   }
 
-  /** The steps that remove the empty directories below one; undefined when anything else stays there. */
-  private async emptying(directory: FilePath, serves: FilePath): Promise<Step[] | undefined> {
-    const steps: Step[] = [];
+  /** Collects the steps that remove the empty directories below one. False when anything else stays there. */
+  private async findEmpty(directory: FilePath, steps: SpillList<Step>): Promise<boolean> {
     for await (const entry of this.dependencies.listing.entriesBelow(directory, true, new Uint8Array())) {
-      if (isLeftOut(entry)) return undefined;
+      if (isLeftOut(entry)) return false;
       const type = await this.typeOf(entry.path);
       if (type === "") continue;
-      if (type !== "directory" || (await this.rules.mustStay?.(entry.path))) return undefined;
-      steps.push(await this.clearing(entry.path, type, serves));
+      if (type !== "directory" || (await this.rules.mustStay?.(entry.path))) return false;
+      await steps.push(await this.clearing(entry.path, type, directory));
     }
-    return steps;
+    return true;
   }
 
   private async clearing(path: FilePath, seen: string, serves: FilePath): Promise<Step> {
@@ -130,8 +151,8 @@ export class TreeLayout {
     let makesParent = false;
     const steps: Step[] = [];
     for (const path of ancestorsOf(serves).reverse()) {
-      const type = this.types.get(path) ?? (await this.directories.at(path))?.type ?? "";
-      this.types.set(path, type);
+      const type = (await this.types.get(path)) ?? (await this.directories.at(path))?.type ?? "";
+      await this.types.set(path, type);
       if (type === "directory") continue;
       if (type !== "")
         throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" }, OTHER_TYPE);
@@ -140,14 +161,14 @@ export class TreeLayout {
       if (mode !== undefined)
         steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
       makesParent = mode === undefined;
-      this.types.set(path, "directory");
+      await this.types.set(path, "directory");
     }
     return [...steps, makesParent ? { ...step, makesParent } : step];
   }
 
   private async typeOf(path: FilePath): Promise<string> {
-    const type = this.types.get(path) ?? (await this.dependencies.files.peekAnyway(path))?.type ?? "";
-    this.types.set(path, type);
+    const type = (await this.types.get(path)) ?? (await this.dependencies.files.peekAnyway(path))?.type ?? "";
+    await this.types.set(path, type);
     return type;
   }
 }

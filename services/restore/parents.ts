@@ -1,4 +1,6 @@
 import { filterInSlices, setInSlices } from "../model/event-loop.js";
+import { type Spill, type SpillSet } from "../volume/spill/spill.js";
+import { type Items, mapped } from "../model/sequences.js";
 import type { FilePath } from "../model/path.js";
 import type { SourceRevision } from "../past/held.js";
 import type { PastTree } from "../past/past-tree.js";
@@ -10,12 +12,15 @@ const UNREAD =
 
 /** What the directories above the restored entries were at the point. A restore needs that also where it selects none of them. */
 export class Parents {
-  private readonly unread = new Set<FilePath>();
+  private readonly unread: SpillSet<FilePath>;
 
   constructor(
     private readonly past: PastTree,
     private readonly request: Pick<RestoreRequest, "path" | "target">,
-  ) {}
+    spill: Spill,
+  ) {
+    this.unread = spill.set();
+  }
 
   /** `directory` is a path of the target. Undefined when nothing is known of it. */
   async at(directory: FilePath): Promise<SourceRevision | undefined> {
@@ -23,21 +28,23 @@ export class Parents {
     // The directories above another target stand for none of the source.
     if (this.request.target !== undefined && directory.length < target.length) return undefined;
     const source = (target === path ? directory : `${path}${directory.slice(target.length)}`) as FilePath;
-    return await this.past.parentAt(source, () => this.unread.add(directory));
+    let isUnread = false;
+    const found = await this.past.parentAt(source, () => {
+      isUnread = true;
+    });
+    if (isUnread) await this.unread.add(directory);
+    return found;
   }
 
   /** Its time. A failure costs only that. */
   async timeOf(directory: FilePath): Promise<bigint | undefined> {
-    return (await this.at(directory).catch(() => void this.unread.add(directory)))?.mtimeNs;
+    return (await this.at(directory).catch(async () => void (await this.unread.add(directory))))?.mtimeNs;
   }
 
   /** An item for each directory whose history was asked for in vain, unless one of `steps` reports it already. */
-  async leftBeside(steps: readonly Step[]): Promise<Step[]> {
+  async leftBeside(steps: Items<Step>): Promise<Items<Step>> {
     if (this.unread.size === 0) return [];
-    const told = await setInSlices(steps, ({ path, action }) =>
-      action === "FAILED" || action === "LEFT" ? [path] : [],
-    );
-    const paths = await filterInSlices(this.unread, (path) => !told.has(path));
-    return paths.map((path) => ({ ...blank, path, type: "directory", action: "LEFT", note: UNREAD }));
+    for await (const { path, action } of steps) if (action === "FAILED" || action === "LEFT") await this.unread.delete(path);
+    return mapped(this.unread, ([path]): Step => ({ ...blank, path, type: "directory", action: "LEFT", note: UNREAD }));
   }
 }

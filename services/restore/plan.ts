@@ -1,4 +1,6 @@
 import { BATCH, collected, mapBatches } from "../model/batches.js";
+import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
+import { chained, flattened, type Items, mapped, repeatable } from "../model/sequences.js";
 import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
@@ -9,7 +11,7 @@ import { pointOf } from "./admission.js";
 import { Comparison } from "./comparison.js";
 import { DatabaseLogs } from "./database-logs.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { statesBefore } from "./directory-states.js";
+import { directoriesOf, statesBefore } from "./directory-states.js";
 import { timesAfter } from "./directory-times.js";
 import { HardLinks } from "./hard-links.js";
 import { Intents } from "./intents.js";
@@ -25,56 +27,75 @@ import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
 import { withTransactions } from "./transactions.js";
 import { Undo } from "./undo.js";
-import { type Sourced, withoutCovered, withoutNeeded } from "./waves.js";
+import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
 
-type Compared = Sourced & { readonly step: Step };
 type Outline = Omit<RestorePlan, "before">;
 
-/** Makes the plan of one job. Changes nothing but the modes of closed directories (`Reopening`). */
+/** So many files that need nothing get a step, and so an item. Further ones are only counted. */
+export const UNCHANGED_LISTED = { filesMax: 10_000 };
+
+/**
+ * Makes the plan of one job. Changes nothing but the modes of closed directories (`Reopening`). All that grows with the
+ * tree is in collections of `spill`, so the plan reads only as long as that lasts.
+ */
 export class Planner {
   /** Complete once `run` has returned. */
   remarks: Remarks = {};
+  /** The files that need nothing and have no step. */
+  unlisted = { files: 0, bytes: 0 };
   private examined = 0;
   private readonly intents: Intents;
-  private vanished: readonly FilePath[] = [];
+  /** With `makeRoom`: the paths that have no step, and may have revisions to drop. */
+  private stepless: SpillList<FilePath>;
   private directories: FoundDirectories;
-  private hardLinks = new HardLinks();
+  private hardLinks: HardLinks;
   /** The times that the selected directories had. */
-  private readonly times = new Map<FilePath, bigint>();
+  private readonly times: SpillMap<FilePath, bigint>;
 
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
+    private readonly spill: Spill,
     private readonly stop: AbortSignal,
     /** Gets the number of paths that it has looked at. */
     private readonly onExamined: (count: number) => void,
   ) {
     this.intents = new Intents(dependencies, job);
     this.directories = new FoundDirectories(dependencies);
+    this.stepless = spill.list();
+    this.hardLinks = new HardLinks(spill);
+    this.times = spill.map();
   }
 
   async run(reopening: Reopening): Promise<RestorePlan> {
+    const { spill } = this;
     const { dryRun, tree, allowWriters, undo, archive } = this.job.request;
     this.demandRead();
     const { steps, after, drops: listed } = dryRun ? await this.outline() : await this.reopened(reopening);
     this.demandRead();
-    const fitting = new Fitting(this.dependencies, this.job, this.stop);
-    const { room, batches, drops } = await fitting.run(steps, this.vanished, listed);
+    const fitting = new Fitting(this.dependencies, this.job, spill, this.stop);
+    const { room, batches, drops } = await fitting.run(steps, this.stepless, listed);
     this.remarks.room = room;
-    if (dryRun) return { steps: withoutListingErrors(steps), after, drops, before: [] };
+    if (dryRun) return { steps: await withoutListingErrors(spill, steps), after, drops, before: [] };
     if (room && !fits(room)) throw noRoomFor(this.job.request, room);
     const { large, limits, history, volume } = this.dependencies;
+    let hasHardLinks = false;
+    using touched = await spill.setOf(steps, (step) => {
+      hasHardLinks ||= step.change?.hardLink !== undefined;
+      return directoriesOf(step);
+    });
     // Beside an older replica the links become copies, and each says so.
-    if (steps.some(({ change }) => change?.hardLink)) await history.tryExactTrees(this.stop);
+    if (hasHardLinks) await history.tryExactTrees(this.stop);
     // A job must not bring about the upgrade to format 3, which cannot be taken back.
-    const hasTransactions = !allowWriters && steps.length >= limits.restoreGroupMin && (await large.isReady());
+    const hasTransactions = !allowWriters && (await large.isReady());
     // An undo leases each path, an import holds its small files in memory, and on a network volume progress would stand still.
     const isBulk = tree && !undo && !archive && volume.kind === "local";
+    const grouped = repeatable(() => withTransactions(spill, steps, limits.restoreGroupMin, isBulk));
     return {
-      steps: batches ?? (hasTransactions ? await withTransactions(steps, limits.restoreGroupMin, isBulk) : steps),
+      steps: batches ?? (hasTransactions ? grouped : steps),
       drops,
       after,
-      before: await statesBefore(this.dependencies, this.directories, steps, tree),
+      before: await statesBefore(this.dependencies, spill, this.directories, touched, tree),
     };
   }
 
@@ -90,19 +111,20 @@ export class Planner {
     let last = first;
     while (await reopening.run(last.steps)) {
       this.directories = new FoundDirectories(this.dependencies);
-      this.hardLinks = new HardLinks();
+      this.hardLinks = new HardLinks(this.spill);
+      this.stepless = this.spill.list();
       this.examined = 0;
       last = await this.ofPoint();
     }
-    const outline = this.job.request.planId ? first : last;
-    return { ...outline, steps: await reopening.applyTo(outline.steps) };
+    const { steps, after, drops } = this.job.request.planId ? first : last;
+    return { steps: reopening.applyTo(steps), after, drops };
   }
 
   private async outline(): Promise<Outline> {
     const { planId, undo, archive } = this.job.request;
     if (planId) return this.ofDryRun(planId);
     if (!undo) return archive ? this.ofArchive() : this.ofPoint();
-    const { steps, after } = await new Undo(this.dependencies, this.job, undo, this.stop).plan(this.onPath);
+    const { steps, after } = await new Undo(this.dependencies, this.job, undo, this.spill, this.stop).plan(this.onPath);
     const earlier = undo.by === "restore" ? await this.dependencies.jobs.find(undo.id) : undefined;
     const link = earlier?.request.switchTo?.link;
     return { steps: link ? withSwitchFirst(steps, link) : steps, after };
@@ -121,66 +143,87 @@ export class Planner {
   }
 
   private async ofPoint(): Promise<Outline> {
-    const { dependencies, job } = this;
+    const { dependencies, job, spill } = this;
     const { request, createTimeMs } = job;
     const { target } = request;
     const point = await pointOf(dependencies, request, createTimeMs);
     const past = new PastTree(dependencies, point, target === undefined, this.directories);
-    const selection = new Selection(past, request);
+    const selection = new Selection(past, request, (path) => this.stepless.push(path));
     const logs = new DatabaseLogs(dependencies.files, past, request, (log) =>
       dependencies.rights.allows(job, "read", log),
     );
-    const selected = await this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
+    const compared = this.compare(mapBatches(selection.run(this.onPath), (batch) => logs.noted(batch)));
+    using wanted = await this.stepsOf(withoutNeeded(withoutCovered(spill, compared)));
     this.remarks = { ...selection.extra, pointNote: noteOn(point) };
-    this.vanished = selection.vanished;
-    const compared = await withoutNeeded(await withoutCovered(selected));
-    const parents = new Parents(past, request);
+    const parents = new Parents(past, request, spill);
     const parentOf = (directory: FilePath) => parents.at(directory);
     const { snapshot } = request;
     const globs = snapshot && globsOf(snapshot);
     const isExcluded = async (directory: FilePath): Promise<boolean> =>
       globs ? !(await globs.selects(directory)) : ((await point.captures?.excludes(directory)) ?? false);
     const mustStay = async (directory: FilePath) => target === undefined && (await isExcluded(directory));
-    const steps = await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf, mustStay });
+    const steps = await this.arrange(wanted, { mayReplace: request.deleteExtra, parentOf, mustStay });
     const timeOf = (directory: FilePath) => parents.timeOf(directory);
-    const after = await timesAfter(dependencies, job, this.directories, steps, this.times, timeOf);
-    const all = (await parents.leftBeside(steps)).concat(steps);
-    return { steps: all.concat(await switchSteps(dependencies, request, all)), after };
+    const after = await timesAfter(dependencies, job, spill, this.directories, steps, this.times, timeOf);
+    const all = chained(await parents.leftBeside(steps), steps);
+    return { steps: chained(all, await switchSteps(dependencies, request, all)), after };
   }
 
   private async ofArchive(): Promise<Outline> {
     const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");
-    const selected: Selected[] = [];
-    for await (const { target, sha256, ...entry } of archives.select(request)) {
+    const selected = mapped(archives.select(request), ({ target, sha256, ...entry }): Selected => {
       this.onPath();
-      selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
-    }
-    const steps = await this.arrange(await this.compare(batchesOf(selected, BATCH)), { mayReplace: false });
-    return { steps, after: await timesAfter(this.dependencies, this.job, this.directories, steps, this.times) };
+      return { target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } };
+    });
+    using wanted = await this.stepsOf(this.compare(batchesOf(selected, BATCH)));
+    const steps = await this.arrange(wanted, { mayReplace: false });
+    const after = await timesAfter(this.dependencies, this.job, this.spill, this.directories, steps, this.times);
+    return { steps, after };
   }
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
-  private compare(selected: AsyncIterable<readonly Selected[]>): Promise<Compared[]> {
+  private compare(selected: AsyncIterable<readonly Selected[]>): AsyncIterable<Compared> {
     const { dependencies, job, intents, directories, hardLinks, stop } = this;
     const comparison = new Comparison(dependencies, job, intents, directories, hardLinks, stop);
     const compared = mapBatches(selected, async (batch) => {
       stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);
       for (const { target, source } of batch)
-        if (source?.type === "directory" && source.mtimeNs !== undefined) this.times.set(target, source.mtimeNs);
-      return batch.map(({ target, source }, at) => ({
-        target,
-        source: source && { type: source.type, timeMs: source.timeMs },
+        if (source?.type === "directory" && source.mtimeNs !== undefined) await this.times.set(target, source.mtimeNs);
+      return batch.map(({ source }, at) => ({
+        source: source && { type: source.type, timeMs: source.timeMs, hardLinkId: source.hardLinkId },
         step: steps[at] as Step,
       }));
     });
-    return collected(compared);
+    return flattened(compared);
   }
 
-  private async arrange(compared: readonly Compared[], rules: LayoutRules): Promise<Step[]> {
-    const wanted = await this.hardLinks.applyTo(compared.map(({ step }) => step));
-    return await new TreeLayout(this.dependencies, this.intents, rules, this.directories).arrange(wanted);
+  /** A dry run lists every file, since the job that applies it reports each one that has changed meanwhile. */
+  private async stepsOf(compared: Items<Compared>): Promise<SpillList<Step>> {
+    const { dryRun, planId, makeRoom } = this.job.request;
+    const steps = this.spill.list<Step>();
+    let listed = 0;
+    this.unlisted = { files: 0, bytes: 0 };
+    for await (const each of compared) {
+      if (dryRun || planId || !needsNothing(each) || ++listed <= UNCHANGED_LISTED.filesMax) {
+        await steps.push(each.step);
+        continue;
+      }
+      this.unlisted.files += 1;
+      this.unlisted.bytes += each.step.sizeBytes;
+      if (makeRoom) await this.stepless.push(each.step.path);
+    }
+    return steps;
+  }
+
+  private async arrange(wanted: Items<Step>, rules: LayoutRules): Promise<Items<Step>> {
+    const layout = new TreeLayout(this.dependencies, this.spill, this.intents, rules, this.directories);
+    return await layout.arrange(await this.hardLinks.applyTo(wanted), this.stop);
   }
 }
+
+/** `HardLinks` may still give a name a change, and `Reopening` a directory its result. */
+const needsNothing = ({ step: { action, type, note, isUnowned }, source }: Compared): boolean =>
+  action === "UNCHANGED" && type !== "directory" && !note && !isUnowned && !source?.hardLinkId;

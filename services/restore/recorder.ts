@@ -11,6 +11,9 @@ const DROPS_MAX = 500;
 /** For the estimate, the change of a file takes as long as writing this much. */
 const FILE_BYTES = 128 * 1024;
 
+/** How long a step takes, in bytes written. */
+export const workOf = ({ change, sizeBytes }: Step): number => (change ? FILE_BYTES + sizeBytes : 0);
+
 const COUNTS = {
   RESTORED: "filesRestored",
   UNCHANGED: "filesSkipped",
@@ -28,9 +31,8 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   private readonly catchingUp = new SingleFlight();
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
 
-  /** Begins to measure the rate, with the steps that are still open. */
-  begin(open: readonly Step[]): void {
-    const work = open.reduce((sum, { change, sizeBytes }) => sum + (change ? FILE_BYTES + sizeBytes : 0), 0);
+  /** Begins to measure the rate, with the sum of `workOf` for the steps that are still open. */
+  begin(work: number): void {
     this.pace = { startMs: performance.now(), files: 0, bytes: 0, work };
   }
 
@@ -60,9 +62,9 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     this.drops.push(drop);
   }
 
-  /** Waits until the log has all drops. */
-  async flushDrops(): Promise<void> {
-    while (this.drops.length > 0) await this.flush();
+  /** Waits until the log has all drops, but for `leftMax`. */
+  async flushDrops(leftMax = 0): Promise<void> {
+    while (this.drops.length > leftMax) await this.flush();
   }
 
   /** Notes how much the transaction under way has staged. If it fails, the counts stay until its steps catch up. */

@@ -1,5 +1,6 @@
 /** The last steps in the restore of a deployed path. They lie outside the job's tree, and so outside its lease. */
 import { hash } from "node:crypto";
+import { chained, type Items, mapped } from "../model/sequences.js";
 import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { releaseNote, releaseTarget } from "../model/release.js";
@@ -14,7 +15,7 @@ const INCOMPLETE = "The release has not come back whole, so the link was not swi
 export async function switchSteps(
   { files }: RestoreDependencies,
   request: RestoreRequest,
-  steps: readonly Step[],
+  steps: Items<Step>,
 ): Promise<Step[]> {
   if (!request.switchTo) return [];
   const { link, release } = request.switchTo;
@@ -24,10 +25,19 @@ export async function switchSteps(
     return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
   };
   const switching = stepOf(link, "symlink", liveLink?.link ? stateOf(liveLink) : "", releaseTarget(link, release), 2);
-  if (steps.length === 0 || steps.some(({ action }) => action === "FAILED" || action === "LEFT"))
+  if (!(await isWhole(steps)))
     return [left(switching, INCOMPLETE)];
   const noted = { ...switching, note: `It switches to release ${release}.` };
   return liveNote ? [noted] : [stepOf(note, "file", "", releaseNote(), 1), noted];
+}
+
+async function isWhole(steps: Items<Step>): Promise<boolean> {
+  let hasSteps = false;
+  for await (const { action } of steps) {
+    if (action === "FAILED" || action === "LEFT") return false;
+    hasSteps = true;
+  }
+  return hasSteps;
 }
 
 /** The result of a step of the switch after an earlier step has not worked. Undefined for a step that may run. */
@@ -44,7 +54,8 @@ export function switchIntent({ path, type, seen }: Step, text: string): Intent {
 }
 
 /** The undo of such a restore switches back first, so that no reader sees the release while it is deleted. */
-export const withSwitchFirst = (steps: readonly Step[], link: FilePath): Step[] => [
-  ...steps.filter(({ path }) => path === link).map((step) => ({ ...step, round: -1 })),
-  ...steps.filter(({ path }) => path !== link),
-];
+export const withSwitchFirst = (steps: Items<Step>, link: FilePath): Items<Step> =>
+  chained<Step>(
+    mapped(steps, (step) => (step.path === link ? { ...step, round: -1 } : undefined)),
+    mapped(steps, (step) => (step.path === link ? undefined : step)),
+  );

@@ -1,6 +1,8 @@
 import { hash } from "node:crypto";
+import { type Spill, type SpillMap } from "../volume/spill/spill.js";
+import { type Items, mapped } from "../model/sequences.js";
 import { BATCH } from "../model/batches.js";
-import { eachOf } from "../model/each.js";
+import { batchesOf, eachOf } from "../model/each.js";
 import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
 import { hasCapability } from "../volume/capabilities.js";
@@ -23,11 +25,11 @@ export const reopens = (mode: number, uid: number | undefined, wanted: number): 
   (wanted & LIST_AND_ENTER) === LIST_AND_ENTER;
 
 /** A directory that the job will open is no failure of its dry run, although it could not be listed. */
-export function withoutListingErrors(steps: readonly Step[]): readonly Step[] {
-  const closed = new Set(steps.flatMap(({ path, change }) => (change?.reopens ? path : [])));
+export async function withoutListingErrors(spill: Spill, steps: Items<Step>): Promise<Items<Step>> {
+  const closed = await spill.setOf(steps, ({ path, change }) => (change?.reopens ? [path] : []));
   if (closed.size === 0) return steps;
-  return steps.map((step) =>
-    step.error && closed.has(step.path) ? left({ ...step, error: undefined }, REOPENED) : step,
+  return mapped(steps, async (step) =>
+    step.error && (await closed.has(step.path)) ? left({ ...step, error: undefined }, REOPENED) : step,
   );
 }
 
@@ -36,28 +38,33 @@ export function withoutListingErrors(steps: readonly Step[]): readonly Step[] {
  * before the plan counts, one level at a time.
  */
 export class Reopening {
-  private readonly results = new Map<FilePath, Step>();
+  private readonly results: SpillMap<FilePath, Step>;
 
   constructor(
     private readonly restoring: Restoring,
     private readonly signal: AbortSignal,
-  ) {}
+    private readonly spill: Spill,
+  ) {
+    this.results = spill.map();
+  }
 
   /** Carries out those of `steps` that open a directory. False if there was none that it had not tried. */
-  async run(steps: readonly Step[]): Promise<boolean> {
-    const closed = steps.filter(({ path, change }) => change?.reopens && !this.results.has(path));
-    await eachOf(closed, BATCH, async (step) => {
+  async run(steps: Items<Step>): Promise<boolean> {
+    using closed = this.spill.list<Step>();
+    for await (const step of steps) if (step.change?.reopens && !(await this.results.has(step.path))) await closed.push(step);
+    const open = async (step: Step) => {
       const place = PLACE_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
-      this.results.set(step.path, await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal));
-    });
+      await this.results.set(step.path, await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal));
+    };
+    for await (const batch of batchesOf(closed, BATCH)) await eachOf(batch, BATCH, open);
     return closed.length > 0;
   }
 
   /** `steps`, in which those directories have their results and need no further change. */
-  async applyTo(steps: readonly Step[]): Promise<readonly Step[]> {
+  applyTo(steps: Items<Step>): Items<Step> {
     if (this.results.size === 0) return steps;
-    return await mapInSlices(steps, (step) => {
-      const result = step.type === "directory" && this.results.get(step.path);
+    return mapped(steps, async (step) => {
+      const result = step.type === "directory" && (await this.results.get(step.path));
       return result ? itemOf(result) : step;
     });
   }

@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { StoredPlan } from "./stored-plan.js";
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import { isFull, orFromReserve } from "../volume/spending.js";
@@ -7,9 +8,6 @@ import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } fr
 import type { RestoreRequest } from "./request.js";
 import { noRoomFor } from "./room/refusal.js";
 import type { Drop, RestoreItem, RestorePlan, Step } from "./step.js";
-
-/** Steps in one file of a plan, so that reading it does not hold up other calls. */
-const PAGE = 5_000;
 
 /** A job that makes room has to run on a full volume (I20). Any other would only use up the reserve. */
 const withReserve = <T>({ request }: Job, write: () => Promise<T>): Promise<T> =>
@@ -54,29 +52,8 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
   }
 
   /** The plan counts once an entry names it. */
-  writePlan(job: Job, plan: RestorePlan): Promise<NonNullable<JobStatus["plan"]>> {
-    return beforeChanges(job, () => this.writePages(job, plan));
-  }
-
-  private async writePages({ id }: Job, { steps, before, after, drops = [] }: RestorePlan) {
-    const name = `plan.${ulid()}`;
-    const pages = Math.ceil(Math.max(steps.length, before.length, after.length, drops.length) / PAGE);
-    try {
-      for (let page = 0; page < pages; page++) {
-        const part = <Each>(all: readonly Each[]) => all.slice(page * PAGE, (page + 1) * PAGE);
-        await this.files.write(`jobs/${id}`, `${name}.${page}`, {
-          steps: part(steps),
-          before: part(before),
-          after: part(after),
-          drops: part(drops),
-        });
-      }
-    } catch (error) {
-      // A full volume needs the room, also for the entry that ends the job.
-      for (let page = 0; page < pages; page++) await this.files.remove(`jobs/${id}/${name}.${page}`);
-      throw error;
-    }
-    return { name, pages };
+  writePlan(job: Job, plan: RestorePlan, stop: AbortSignal): Promise<StoredPlan> {
+    return beforeChanges(job, () => StoredPlan.write(this.files, job.id, plan, stop));
   }
 
   async statusOf(id: string): Promise<JobStatus> {
@@ -85,16 +62,7 @@ export class RestoreStore extends JobStore<RestoreRequest, JobLogEntry> {
   }
 
   /** The plan of a job; an empty one when it has made none. */
-  async readPlan(id: string): Promise<RestorePlan> {
-    const { plan } = await this.statusOf(id);
-    const pages: RestorePlan[] = [];
-    while (plan && pages.length < plan.pages)
-      pages.push(await this.files.read(`jobs/${id}/${plan.name}.${pages.length}`));
-    return {
-      steps: ([] as Step[]).concat(...pages.map(({ steps }) => steps)),
-      before: pages.flatMap(({ before }) => before),
-      after: pages.flatMap(({ after }) => after),
-      drops: pages.flatMap(({ drops = [] }) => drops),
-    };
+  async readPlan(id: string): Promise<StoredPlan> {
+    return new StoredPlan(this.files, id, (await this.statusOf(id)).plan);
   }
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Spill, type SpillMap } from "../volume/spill/spill.js";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import { BATCH } from "../model/batches.js";
@@ -33,7 +34,7 @@ export class Restoring {
   /** Since when every change has been refused; undefined after one that was not. */
   private refusedSinceMs: number | undefined;
   /** Why the way to a path could not be cleared. */
-  private readonly blocked = new Map<FilePath, Step>();
+  private readonly blocked: SpillMap<FilePath, Step>;
   /** Whether a change depends on the state that the plan saw. Only a plain restore replaces whatever it finds. */
   readonly isGuarded: boolean;
 
@@ -42,7 +43,9 @@ export class Restoring {
     private readonly job: Job,
     readonly standing: Lease | undefined,
     isResumed: boolean,
+    spill: Spill,
   ) {
+    this.blocked = spill.map();
     const { undo, planId, allowWriters, overwrite } = job.request;
     this.intents = new Intents(dependencies, job);
     this.isGuarded = Boolean(isResumed || undo || planId || allowWriters || overwrite !== "always");
@@ -50,7 +53,7 @@ export class Restoring {
 
   /** Returns what became of a step. Throws when `signal` or a lost lease kept it from an end, so that it stays open. */
   async carryOut(step: Step, place: number, signal: AbortSignal): Promise<Step> {
-    const obstacle = this.blocked.get(step.serves ?? step.path);
+    const obstacle = await this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
     const result = await this.withRetries(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
       if (this.isEndedBy(error, signal)) throw error;
@@ -63,7 +66,7 @@ export class Restoring {
       return failure;
     });
     const isOpen = result.action === "FAILED" || result.action === "LEFT";
-    if (step.serves && step.action === "DELETED" && isOpen) this.blocked.set(step.serves, result);
+    if (step.serves && step.action === "DELETED" && isOpen) await this.blocked.set(step.serves, result);
     return result;
   }
 
@@ -80,8 +83,11 @@ export class Restoring {
       const guarded = intent.kind === "REMOVE_DIRECTORY" ? intent : this.guarded(intent, step);
       ready.set(step.path, { ...inTransaction(guarded, this.labelsOf(step)), discards: step.discards });
     };
+    const blocked = new Set<Step>();
+    for (const step of this.blocked.size > 0 ? steps : [])
+      if (await this.blocked.has(step.serves ?? step.path)) blocked.add(step);
     const others = await filterInSlices(steps, (step) => {
-      if (this.blocked.has(step.serves ?? step.path) || !intents.allows(step)) return false;
+      if (blocked.has(step) || !intents.allows(step)) return false;
       const intent = step.after ? undefined : intents.planned(step);
       if (intent) add(step, intent);
       return !intent;

@@ -1,6 +1,12 @@
 import { drawFor } from "../access/call-memory.js";
+import { unlessFull } from "../volume/spending.js";
+import { noRoomFor } from "./room/refusal.js";
+import { repeatable } from "../model/sequences.js";
+import { weightOf } from "../volume/spill/weight.js";
+import { OpenSteps } from "./open-steps.js";
+import { Spill } from "../volume/spill/spill.js";
 import { type Holding, permitOf } from "../access/shares.js";
-import { SnapshotNotFoundError } from "../errors/index.js";
+import { LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { JobDamagedError } from "../jobs/job-files.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
@@ -15,7 +21,7 @@ import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
 import { Planner } from "./plan.js";
-import { RestoreRecorder, UNLOGGED_MAX } from "./recorder.js";
+import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
 import { withheldSwitch } from "./release-switch.js";
 import { Reopening } from "./reopening.js";
 import type { RestoreRequest } from "./request.js";
@@ -44,8 +50,12 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   protected override readonly entryMsMax = 2_000;
   private readonly reclaiming: Reclaiming;
   private plan: RestorePlan | undefined;
-  /** The steps that are not done, by their place in the plan and in its order. */
-  private open = new Map<number, Step>();
+  private open = new OpenSteps([]);
+  /** For the estimate of the time: the sum of `workOf` for the open steps. */
+  private openWork = 0;
+  /** For what the run itself collects. The planner has its own, which is gone before the first change. */
+  private readonly spill: Spill;
+  private spillMemory: Holding | undefined;
 
   constructor(
     private readonly dependencies: RestoreDependencies,
@@ -56,23 +66,39 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     private readonly share: () => number,
   ) {
     super(dependencies, new RestoreRecorder(dependencies.jobs, job, status), draining);
-    this.reclaiming = new Reclaiming(dependencies, this.recorder, this.stop);
+    this.spill = new Spill(dependencies.volume, (bytes) => {
+      this.spillMemory ??= this.draw();
+      this.spillMemory.resize(bytes);
+    });
+    this.reclaiming = new Reclaiming(dependencies, this.recorder, this.spill, this.stop);
+  }
+
+  override async run(): Promise<void> {
+    await using _spill = this.spill;
+    await super.run().finally(() => this.spillMemory?.[Symbol.dispose]());
+  }
+
+  private draw(bytes = 0): Holding {
+    return drawFor(permitOf(this.job.request), "plans", bytes);
   }
 
   protected async attempt() {
     const { dependencies, job, recorder } = this;
-    using drawn = drawFor(permitOf(job.request), "plans");
-    if (recorder.status.plan) await this.readPlan();
-    drawn.resize(this.open.size);
+    if (recorder.status.plan && !this.plan) await this.readPlan();
+    await this.reclaiming.noteErased();
+    await this.reconcile();
     this.stop.throwIfAborted();
     await recorder.keepUp();
     await this.hold();
     using lease = await this.claim();
-    const restoring = new Restoring(dependencies, job, lease, this.isResumed);
-    const { after } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(drawn, restoring)));
+    const restoring = new Restoring(dependencies, job, lease, this.isResumed, this.spill);
+    const { after, drops = [] } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(restoring)));
     if (job.request.dryRun) {
-      for (const [place, step] of this.open) await this.note(place, step, step);
-      this.reclaiming.noteAll();
+      for await (const [place, step] of this.open) {
+        this.stop.throwIfAborted();
+        await this.note(place, step, step);
+      }
+      await this.reclaiming.noteAll(drops);
     } else {
       await this.carryOut(restoring);
       await this.eraseRest();
@@ -133,46 +159,59 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       : undefined;
   }
 
-  private async makePlan(drawn: Holding, restoring: Restoring): Promise<RestorePlan> {
+  private async makePlan(restoring: Restoring): Promise<RestorePlan> {
+    const { dependencies, job, stop } = this;
     const { progress } = this.recorder;
-    const planner = new Planner(this.dependencies, this.job, this.stop, (examined) => {
-      drawn.resize(examined);
+    using drawn = this.draw();
+    await using spill = new Spill(dependencies.volume, drawn.resize);
+    const planner = new Planner(dependencies, job, spill, stop, (examined) => {
       progress.filesExamined = Math.max(progress.filesExamined, examined);
     });
-    const plan = await planner.run(new Reopening(restoring, this.stop)).finally(() => {
-      // Also for the refusal.
+    try {
+      return await this.storePlan(await planner.run(new Reopening(restoring, stop, spill)), planner);
+    } catch (error) {
       progress.room = planner.remarks.room;
+      throw error instanceof LimitExceededError && spill.isVolumeFull ? noRoomFor(job.request) : error;
+    }
+  }
+
+  private async storePlan(plan: RestorePlan, { remarks, unlisted: { files, bytes } }: Planner): Promise<RestorePlan> {
+    const unlisted = { filesTotal: files, bytesTotal: bytes, work: 0 };
+    let sums = unlisted;
+    const steps = repeatable(async function* () {
+      sums = { ...unlisted };
+      for await (const step of plan.steps) {
+        sums.filesTotal += step.serves ? 0 : 1;
+        sums.bytesTotal += step.serves ? 0 : step.sizeBytes;
+        sums.work += workOf(step);
+        yield step;
+      }
     });
-    // An undo or a stored plan may have more steps than paths were examined.
-    drawn.resize(plan.steps.length);
-    const items = plan.steps.filter(({ serves }) => !serves);
-    const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const totals = { counting: false, filesTotal: items.length, bytesTotal, ...planner.remarks };
-    await this.recorder.flush({ plan: await this.dependencies.jobs.writePlan(this.job, plan) }, totals);
-    await this.reopen(plan);
-    this.plan = plan;
-    return plan;
+    const stored = await this.dependencies.jobs.writePlan(this.job, { ...plan, steps }, this.stop);
+    const { work, ...totals } = sums;
+    const done = { filesDone: files, filesSkipped: files, bytesDone: bytes };
+    await this.recorder.flush({ plan: stored.location }, { counting: false, ...totals, ...done, ...remarks });
+    await this.reclaiming.expect(stored.drops);
+    this.open = new OpenSteps(stored.steps);
+    this.openWork = work;
+    this.plan = stored;
+    return stored;
   }
 
-  private async reopen({ steps, drops }: RestorePlan): Promise<void> {
-    this.reclaiming.expect(drops);
-    const open = new Map<number, Step>();
-    await forEachInSlices(steps, (step, place) => open.set(place, step));
-    this.open = open;
-  }
-
+  /** It reads each page, so a damaged plan fails before the next change. */
   private async readPlan(): Promise<void> {
     const { jobs } = this.dependencies;
     const plan = await jobs.readPlan(this.job.id);
-    await this.reopen(plan);
-    for (let entry = this.recorder.status.entry; entry > 0; entry--) {
+    const open = new OpenSteps(plan.steps);
+    await this.reclaiming.expect(plan.drops);
+    for (let entry = 1; entry <= this.recorder.status.entry; entry++) {
       const { done, drops } = await jobs.entry(this.job, entry);
-      for (const place of done) this.open.delete(place);
-      this.reclaiming.skip(drops);
+      for (const place of done) open.delete(place);
+      await this.reclaiming.skip(drops);
     }
-    await this.reclaiming.noteErased();
+    for await (const [, step] of open) this.openWork += workOf(step);
+    this.open = open;
     this.plan = plan;
-    await this.reconcile();
   }
 
   /**
@@ -182,7 +221,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async reconcile(): Promise<void> {
     const { dependencies, job } = this;
     const { identity } = job.request;
-    const firstOpen = (more: number) => [...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX + more);
+    const firstOpen = (more: number) => this.open.first(UNLOGGED_MAX + PARALLEL_MAX + more);
     const byTransactions = new Map<number, Map<FilePath, number> | undefined>();
     const find = async (transaction: number, path: FilePath) => {
       const request = { identity, requestId: transactionIdOf(job, transaction), isRepeatable: true };
@@ -190,15 +229,15 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
       return record && (await revisionsBy(dependencies, record));
     };
-    for await (const [place, step] of inSlices(firstOpen(BULK.steps)))
+    for await (const [place, step] of inSlices(await firstOpen(BULK.steps)))
       for (const transaction of [step.group, step.part]) {
         if (transaction === undefined || !this.open.has(place)) continue;
         if (!byTransactions.has(transaction))
           byTransactions.set(transaction, await find(transaction, step.path).catch(unlessPassing));
         const revision = byTransactions.get(transaction)?.get(step.path);
-        if (revision !== undefined) this.close(place, step, { ...step, revision });
+        if (revision !== undefined) await this.close(place, step, { ...step, revision });
       }
-    await eachOf(firstOpen(USUAL.steps), BATCH, async ([place, step]) => {
+    await eachOf(await firstOpen(USUAL.steps), BATCH, async ([place, step]) => {
       if (!step.change) return;
       // A step with a damaged record stays open, and fails by itself.
       const request = { identity, requestId: requestIdOf(job, place), isRepeatable: true };
@@ -206,7 +245,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
         ? dependencies.large.earlier(request)
         : dependencies.outcomes.find(request, step.path);
       const record = await search.catch(unlessPassing);
-      if (record) this.close(place, step, doneBy(step, record));
+      if (record) await this.close(place, step, doneBy(step, record));
     });
   }
 
@@ -217,9 +256,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       this.recorder.staged(files, bytes),
     );
     const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
-    this.recorder.begin([...this.open.values()]);
-    const groupOf = ([, step]: Placed) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
-    for (const group of (await groupInSlices(this.open, groupOf)).values()) {
+    this.recorder.begin(this.openWork);
+    for await (const group of this.open.groups()) {
+      using _drawn = this.draw(weightOf(group));
       const parts = await groupInSlices(group, ([, step]) => step.part ?? step.group);
       if (parts.size > 1) await this.carryOutTransaction(transacting, group[0]?.[1].group, group, signal, true);
       for (const [transaction, part] of parts) {
@@ -244,10 +283,8 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     this.recorder.progress.currentPath = steps[0].path;
     await this.reclaiming.before(steps);
     const results = await transacting.carryOut(transaction, steps, signal, isBulk);
-    await forEachInSlices(
-      placed,
-      ([place, step]) => results.has(step) && this.close(place, step, results.get(step) as Step),
-    );
+    for await (const [place, step] of inSlices(placed))
+      if (results.has(step)) await this.close(place, step, results.get(step) as Step);
     await this.recorder.keepUp();
   }
 
@@ -266,29 +303,36 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   /** A job that ends early still fills the paths that it has cleared for an entry of another type (I16). */
   private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
-    const cleared = new Set(
-      steps.flatMap(({ path, serves }, place) => (serves === path && !this.open.has(place) ? path : [])),
-    );
+    using cleared = this.spill.set<FilePath>();
     const restoring = new Restoring(
       this.dependencies,
       { ...this.job, request: { ...this.job.request, lockId } },
       undefined,
       true,
+      this.spill,
     );
-    for (const [place, step] of this.open)
-      if (cleared.has(step.path)) this.close(place, step, await restoring.carryOut(step, place, this.draining));
+    let place = 0;
+    for await (const step of steps) {
+      if (!this.open.has(place)) {
+        if (step.serves === step.path) await cleared.add(step.path);
+      } else if (await cleared.has(step.path))
+        await this.close(place, step, await restoring.carryOut(step, place, this.draining));
+      if (place % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);
+      place += 1;
+    }
   }
 
-  private note(place: number, step: Step, result: Step): Promise<void> {
-    this.close(place, step, result);
-    return this.recorder.keepUp();
+  private async note(place: number, step: Step, result: Step): Promise<void> {
+    await this.close(place, step, result);
+    await this.recorder.keepUp();
   }
 
   /** Does not wait for the log, so a job winds down also where only its last entry finds room. */
-  private close(place: number, step: Step, result: Step): void {
+  private async close(place: number, step: Step, result: Step): Promise<void> {
+    if (result.discards) await this.reclaiming.noteDiscarded(result);
+    this.openWork -= workOf(step);
     this.open.delete(place);
     if (result.error) this.dependencies.rights.failed(this.job, result.error, step.path);
-    this.reclaiming.noteDiscarded(result);
     this.recorder.add(place, step, result);
   }
 }

@@ -19,15 +19,7 @@ export class Spared {
     return isBelow(path, this.scope.path) && !(await this.globs.selects(path));
   }
 
-  /** Replaces the steps that would delete such a path, and returns their paths. */
-  async keepIn(steps: Step[]): Promise<FilePath[]> {
-    const kept: FilePath[] = [];
-    if (this.scope.exclude.length === 0) return kept;
-    for (const [at, step] of steps.entries())
-      if (step.action === "DELETED" && !step.serves && (await this.has(step.path))) {
-        steps[at] = left(step, SPARED);
-        kept.push(step.path);
-      }
-    return kept;
+  async isDeletedBy({ action, serves, path }: Step): Promise<boolean> {
+    return this.scope.exclude.length > 0 && action === "DELETED" && !serves && (await this.has(path));
   }
 }

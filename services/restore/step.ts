@@ -1,5 +1,6 @@
 /** What a plan consists of. All of it is stored as JSON. */
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
+import { type Items } from "../model/sequences.js";
 import { UNSTEADY } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
@@ -135,13 +136,13 @@ export interface Drop {
   readonly signs: number;
 }
 
-/** All that a job will do. A dry run reports it, and any other job carries it out. */
+/** All that a job will do. A dry run reports it, and any other job carries it out. Each list reads again. */
 export interface RestorePlan {
   /** In the order of their waves. */
-  readonly steps: readonly Step[];
+  readonly steps: Items<Step>;
   /** The directories as the job found them, for its undo. */
-  readonly before: readonly DirectoryState[];
+  readonly before: Items<DirectoryState>;
   /** The times that directories get at the end. */
-  readonly after: readonly DirectoryState[];
-  readonly drops?: readonly Drop[] | undefined;
+  readonly after: Items<DirectoryState>;
+  readonly drops?: Items<Drop> | undefined;
 }

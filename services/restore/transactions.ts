@@ -1,4 +1,6 @@
 import { byText, filterInSlices, forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
+import { type Spill } from "../volume/spill/spill.js";
+import { type Items, runsOf } from "../model/sequences.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
 import type { Step } from "./step.js";
@@ -45,31 +47,42 @@ class Cutter {
   }
 }
 
+/** In a phase that makes entries, a new directory comes right before its own, and one rename publishes them all. */
+export const orderIn = (phase: string | undefined) =>
+  phase?.endsWith("make") ? (one: Step, other: Step) => byText(one.path, other.path) : undefined;
+
 /** Puts the steps of a plan into transactions, in each phase that has `stepsMin` for them. */
-export async function withTransactions(steps: readonly Step[], stepsMin: number, isBulk = false): Promise<Step[]> {
+export async function* withTransactions(
+  spill: Spill,
+  steps: Items<Step>,
+  stepsMin: number,
+  isBulk = false,
+): AsyncGenerator<Step> {
   const size = isBulk ? BULK : USUAL;
-  const arranged: Step[] = [];
-  for (let from = 0, to = 0; from < steps.length; from = to) {
-    const phase = phaseOf(steps[from] as Step);
-    for (; to < steps.length && phaseOf(steps[to] as Step) === phase; to++) if (to % 1024 === 0) await yieldIfDue();
-    const all = steps.slice(from, to);
-    const small = await filterInSlices(phase ? all : [], ({ sizeBytes }) => sizeBytes <= size.fileBytes);
-    let joined = small.length < stepsMin ? [] : small;
-    // A new directory then comes right before its entries, and one rename publishes them all.
-    if (phase?.endsWith("make")) joined = await sortedInSlices(joined, (one, other) => byText(one.path, other.path));
-    const [groups, parts] = [new Cutter(size), new Cutter(USUAL)];
-    await forEachInSlices(joined, (step) => {
-      const group = groups.firstFor(step, arranged.length);
-      arranged.push(
-        isBulk ? { ...step, group, part: parts.firstFor(step, arranged.length, group) } : { ...step, group },
-      );
-    });
-    await forEachInSlices(
-      all,
-      (step) => (joined.length === 0 || step.sizeBytes > size.fileBytes) && arranged.push(step),
-    );
+  let place = 0;
+  for await (const [phase, all] of runsOf(steps, phaseOf)) {
+    const isSmall = ({ sizeBytes }: Step) => phase !== undefined && sizeBytes <= size.fileBytes;
+    using small = spill.list(orderIn(phase));
+    // It has the first small ones, too, in case they stay too few.
+    using single = spill.list<Step>();
+    for await (const step of all) {
+      if (isSmall(step)) await small.push(step);
+      if (!isSmall(step) || small.length < stepsMin) await single.push(step);
+    }
+    const isJoined = small.length >= stepsMin;
+    const groups = new Cutter(size);
+    const parts = new Cutter(USUAL);
+    for await (const step of isJoined ? small : []) {
+      const group = groups.firstFor(step, place);
+      yield isBulk ? { ...step, group, part: parts.firstFor(step, place, group) } : { ...step, group };
+      place += 1;
+    }
+    for await (const step of single) {
+      if (isJoined && isSmall(step)) continue;
+      yield step;
+      place += 1;
+    }
   }
-  return arranged;
 }
 
 /** The intent of a step as a large transaction takes it. */

@@ -24,6 +24,8 @@ export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
   readonly author: string;
   readonly isCaptured?: boolean | undefined;
   readonly isMinor?: boolean | undefined;
+  /** That of its file. */
+  readonly inode?: bigint | undefined;
   /** The time of its record. */
   readonly recordedMs?: number;
   /** The time of a directory, as a capture or a removal has seen it. */
@@ -88,6 +90,7 @@ function revisionOf(info: RevisionInfo, cause: Cause): UndoRevision {
     author: isOutside(info) ? "another program" : caller,
     isCaptured: info.isCaptured,
     isMinor: info.isMinor,
+    inode: changeOf(record, info.path)?.inode,
     recordedMs: record.timeMs,
     mtimeNs: directory?.mtimeNs || undefined,
     undoTo: undoToOf(info),
@@ -174,10 +177,17 @@ export class UndoHistory {
     }
   }
 
-  /** A minor revision is in the way of no undo. Only the new time of a file is taken back. */
+  /** A minor revision is in the way of no undo. Only a new time and a new hard link are taken back. */
   private isPassed(each: UndoRevision): boolean {
     const timeOf = (held: Held) => (held.is === "content" ? held.source.mtimeNs : undefined);
-    return each.isMinor === true && !(each.isSelected && timeOf(each.held) !== timeOf(this.heldBefore(each)));
+    if (!each.isMinor) return false;
+    return !(each.isSelected && (timeOf(each.held) !== timeOf(this.heldBefore(each)) || this.isJoined(each)));
+  }
+
+  /** Whether the path has become a name of another file. The name that was that file all along needs nothing. */
+  private isJoined(each: UndoRevision): boolean {
+    const isLinked = each.held.is === "content" && each.held.source.hardLinkId !== undefined;
+    return isLinked && each.inode !== (this.before(each)?.inode ?? each.inode);
   }
 
   /** The revision to which an undo went back. Undefined for a change that counts by itself. */

@@ -1,5 +1,5 @@
 import {
-  forEachInSlices,
+  byText,
   groupInSlices,
   inSlices,
   mapInSlices,
@@ -7,6 +7,8 @@ import {
   sortedByInSlices,
   yieldIfDue,
 } from "../model/event-loop.js";
+import { type Spill, type SpillList, type SpillMap, type SpillSet } from "../volume/spill/spill.js";
+import { chained, type Items, mapped } from "../model/sequences.js";
 import type { OperationId } from "../model/operation.js";
 import { ancestorsOf, type FilePath } from "../model/path.js";
 import { left, type Step } from "./step.js";
@@ -34,120 +36,161 @@ export interface Move {
   readonly target: Move["source"];
 }
 
+type Paths = SpillMap<FilePath, readonly FilePath[]>;
+
 /** Pairs the ends of each operation by content. Among equal files, the order of paths decides, as a moved tree keeps it. */
-export async function movesOf(paths: readonly UndoPath[]): Promise<Move[]> {
-  const sorted = await sortedByInSlices(paths, ({ path }) => path);
-  const ends = await setInSlices(sorted, ({ path, ends }) => ends.map((end) => ({ ...end, path })));
-  const moves: Move[] = [];
-  for (const alike of (await groupInSlices(ends, ({ operation, digest }) => `${operation} ${digest}`)).values()) {
-    const sides = await groupInSlices(alike, ({ side }) => side);
-    const [sources = [], targets = []] = [sides.get("source"), sides.get("target")];
-    const longer = sources.length > targets.length ? sources : targets;
-    await forEachInSlices(longer, (_, at) => moves.push({ source: sources[at], target: targets[at] }));
+export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<SpillList<Move>> {
+  type Keyed = { readonly key: string; readonly end: NonNullable<Move["source"]> };
+  const byKey = (one: Keyed, other: Keyed) => byText(one.key, other.key) || byText(one.end.path, other.end.path);
+  using sources = spill.list(byKey);
+  using targets = spill.list(byKey);
+  for await (const { path, ends } of paths)
+    for (const { side, operation, digest, fate } of ends)
+      await (side === "source" ? sources : targets).push({ key: `${operation} ${digest}`, end: { path, fate } });
+  const pathOf = ({ source, target }: Move) => (source ?? target)?.path ?? "";
+  const moves = spill.list<Move>((one, other) => byText(pathOf(one), pathOf(other)));
+  const rest = targets[Symbol.asyncIterator]();
+  let next = await rest.next();
+  const takeTarget = async (): Promise<Move["target"]> => {
+    const { end } = next.value;
+    next = await rest.next();
+    return end;
+  };
+  for await (const { key, end } of sources) {
+    while (!next.done && next.value.key < key) await moves.push({ source: undefined, target: await takeTarget() });
+    await moves.push({ source: end, target: next.value?.key === key ? await takeTarget() : undefined });
   }
+  while (!next.done) await moves.push({ source: undefined, target: await takeTarget() });
   return moves;
 }
 
 /** Makes an undo treat each move as one change: it takes back both ends or neither, and the old name first. */
 export class UndoMoves {
   /** The paths that stay because of a move, with the reason. */
-  private readonly staying = new Map<FilePath, string>();
+  private readonly staying: SpillMap<FilePath, string>;
   /** For each path, the other ends that are taken back only together with it. */
-  private readonly partners = new Map<FilePath, FilePath[]>();
-  private readonly sources = new Map<FilePath, FilePath[]>();
+  private readonly partners: Paths;
+  private readonly sources: Paths;
 
-  static async of(moves: readonly Move[]): Promise<UndoMoves> {
-    const undo = new UndoMoves();
-    const halves: [FilePath, FilePath | undefined][] = [];
-    for await (const { source, target } of inSlices(moves)) {
+  private constructor(private readonly spill: Spill) {
+    this.staying = spill.map();
+    this.partners = spill.map();
+    this.sources = spill.map();
+  }
+
+  static async of(spill: Spill, moves: Items<Move>): Promise<UndoMoves> {
+    const undo = new UndoMoves(spill);
+    for await (const { source, target } of moves) {
       for (const [end, other] of [
         [source, target],
         [target, source],
       ]) {
         if (end?.fate !== "taken back" || other?.fate === "undone") continue;
-        if (other?.fate === "taken back") addTo(undo.partners, other.path, end.path);
-        else halves.push([end.path, other?.path]);
+        if (other?.fate === "taken back") await addTo(undo.partners, other.path, end.path);
+        else await undo.staying.set(end.path, reasonWith(other?.path));
       }
-      if (source?.fate === "taken back" && target?.fate === "taken back") addTo(undo.sources, target.path, source.path);
+      if (source?.fate === "taken back" && target?.fate === "taken back")
+        await addTo(undo.sources, target.path, source.path);
     }
-    await forEachInSlices(halves, ([path, other]) => undo.staying.set(path, reasonWith(other)));
-    await undo.keepWith(halves.map(([path]) => path));
+    await undo.keepWith(undo.staying.keys());
     return undo;
   }
 
   /** Keeps the other ends of the moves of `paths`, which stay, and so on. Returns whether it found any. */
-  async keepWith(paths: readonly FilePath[]): Promise<boolean> {
-    const { size } = this.staying;
-    const reached = await setInSlices(paths, (path) => [path]);
-    for await (const path of inSlices(reached))
-      for (const partner of this.partners.get(path) ?? []) {
-        if (reached.has(partner) || this.staying.has(partner)) continue;
-        this.staying.set(partner, reasonWith(path));
-        reached.add(partner);
-      }
-    return this.staying.size > size;
+  async keepWith(paths: Items<FilePath>): Promise<boolean> {
+    const { spill, staying } = this;
+    const { size } = staying;
+    using given = await spill.setOf(paths, (path) => [path]);
+    for (let next = await spill.listOf(given.keys()); next.length > 0; await yieldIfDue()) {
+      using reached = next;
+      next = spill.list();
+      for await (const path of reached)
+        for (const partner of (await this.partners.get(path)) ?? []) {
+          if ((await given.has(partner)) || (await staying.has(partner))) continue;
+          await staying.set(partner, reasonWith(path));
+          await next.push(partner);
+        }
+    }
+    return staying.size > size;
   }
 
   /** Leaves the paths that stay, and lets each new name wait until its file is back at the old one. */
-  async applyTo(wanted: readonly Step[]): Promise<Step[]> {
-    const steps = await mapInSlices(wanted, (step) => {
-      const why = step.change && this.staying.get(step.path);
+  async *applyTo(wanted: Items<Step>): AsyncGenerator<Step> {
+    const steps = mapped(wanted, async (step) => {
+      const why = step.change && (await this.staying.get(step.path));
       return why ? left(step, why) : step;
     });
-    if (this.sources.size === 0) return steps;
-    const restored = await setInSlices(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
-    const parents = await setInSlices(steps, ({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : []));
+    if (this.sources.size === 0) return yield* steps;
+    using waits = await this.waitsOf(steps);
+    using rounds = await roundsOf(this.spill, waits);
+    using lastRounds = this.spill.map<FilePath, number>();
+    for await (const [path, round] of rounds)
+      for (const each of [path, ...ancestorsOf(path)]) await lastRounds.update(each, (last = 0) => Math.max(round, last));
+    for await (const step of steps) {
+      const { path, change } = step;
+      const round = change && (await (change.kind === "REMOVE_DIRECTORY" ? lastRounds : rounds).get(path));
+      const awaited = await waits.get(path);
+      const after: FilePath[] = [];
+      for (const each of awaited ?? []) if (((await rounds.get(each)) ?? 0) < (round ?? 0)) after.push(each);
+      yield round ? { ...step, round, after: awaited && after } : step;
+    }
+  }
+
+  /** For each new name that can wait, the old names that it waits for. */
+  private async waitsOf(steps: Items<Step>): Promise<Paths> {
+    const { spill } = this;
+    using restored = await spill.setOf(steps, ({ path, change }) => (change?.kind === "RESTORE" ? [path] : []));
+    using parents = await spill.setOf(steps, ({ path, action }) => (action === "RESTORED" ? ancestorsOf(path) : []));
     // A file that is in the way of another one has to go first. Until then it is kept as a revision only.
-    const isInTheWay = (path: FilePath) => parents.has(path) || ancestorsOf(path).some((each) => restored.has(each));
-    const waits = new Map<FilePath, FilePath[]>();
-    for await (const { path, change } of inSlices(steps))
-      if (change && this.sources.has(path) && !isInTheWay(path)) waits.set(path, this.origins(path, restored));
-    const rounds = await roundsOf(waits);
-    const lastRounds = new Map<FilePath, number>();
-    for await (const [path, round] of inSlices(rounds))
-      for (const each of [path, ...ancestorsOf(path)]) lastRounds.set(each, Math.max(round, lastRounds.get(each) ?? 0));
-    return await mapInSlices(steps, (step) => {
-      const round = step.change && (step.change.kind === "REMOVE_DIRECTORY" ? lastRounds : rounds).get(step.path);
-      const after = waits.get(step.path)?.filter((each) => (rounds.get(each) ?? 0) < (round ?? 0));
-      return round ? { ...step, round, after } : step;
-    });
+    const isInTheWay = async (path: FilePath) => {
+      for (const each of ancestorsOf(path)) if (await restored.has(each)) return true;
+      return await parents.has(path);
+    };
+    const waits: Paths = spill.map();
+    for await (const { path, change } of steps)
+      if (change && (await this.sources.has(path)) && !(await isInTheWay(path)))
+        await waits.set(path, await this.origins(path, restored));
+    return waits;
   }
 
   /** The paths to which the files that moved to `target` go back, past the names that they had only in between. */
-  private origins(target: FilePath, restored: ReadonlySet<FilePath>): FilePath[] {
-    const reached = new Set(this.sources.get(target));
+  private async origins(target: FilePath, restored: SpillSet<FilePath>): Promise<FilePath[]> {
+    const origins: FilePath[] = [];
+    const reached = new Set(await this.sources.get(target));
     for (const path of reached)
-      if (!restored.has(path)) for (const each of this.sources.get(path) ?? []) reached.add(each);
-    return [...reached].filter((path) => path !== target && restored.has(path));
+      if (!(await restored.has(path))) for (const each of (await this.sources.get(path)) ?? []) reached.add(each);
+      else if (path !== target) origins.push(path);
+    return origins;
   }
 }
 
-/** Gives each path a later round than those that it waits for. Of files that swapped their names, one has to begin. */
-async function roundsOf(waits: ReadonlyMap<FilePath, readonly FilePath[]>): Promise<Map<FilePath, number>> {
-  const rounds = new Map<FilePath, number>();
-  const entered = new Set<FilePath>();
-  const stack = [...waits.keys()];
-  for (let path = stack.at(-1); path !== undefined; path = stack.at(-1)) {
-    await yieldIfDue();
-    const awaited = waits.get(path) ?? [];
-    if (!entered.has(path)) {
-      entered.add(path);
-      for (const each of awaited) if (!entered.has(each)) stack.push(each);
-      continue;
+/**
+ * Gives each path a later round than those that it waits for, by a depth-first search. Of files that swapped their
+ * names, one has to begin. A chain of moves may be as long as the plan, so each path notes its caller, and there is no
+ * stack.
+ */
+async function roundsOf(spill: Spill, waits: Paths): Promise<SpillMap<FilePath, number>> {
+  const rounds = spill.map<FilePath, number>();
+  using callers = spill.map<FilePath, FilePath | "">();
+  const enters = async (path: FilePath, caller: FilePath | "") =>
+    (await callers.update(path, (first = caller) => first)) === undefined;
+  /** Returns the path to visit next. */
+  const visit = async (path: FilePath): Promise<FilePath | ""> => {
+    let round = 0;
+    for (const each of (await waits.get(path)) ?? []) {
+      if (await enters(each, path)) return each;
+      round = Math.max(round, ((await rounds.get(each)) ?? -1) + 1);
     }
-    stack.pop();
-    if (!rounds.has(path))
-      rounds.set(
-        path,
-        awaited.reduce((round, each) => Math.max(round, (rounds.get(each) ?? -1) + 1), 0),
-      );
-  }
+    await rounds.set(path, round);
+    return (await callers.get(path)) ?? "";
+  };
+  for await (const root of waits.keys())
+    if (await enters(root, "")) for (let path = await visit(root); path !== ""; await yieldIfDue()) path = await visit(path);
   return rounds;
 }
 
-function addTo(lists: Map<FilePath, FilePath[]>, key: FilePath, path: FilePath): void {
-  if (!lists.get(key)?.push(path)) lists.set(key, [path]);
-}
+const addTo = (lists: Paths, key: FilePath, path: FilePath) =>
+  lists.update(key, (paths = []) => (paths.includes(path) ? paths : [...paths, path]));
 
 const reasonWith = (other: FilePath | undefined): string =>
   `it is one end of a move, and the other end${other ? `, ${other},` : ""} is not taken back`;

@@ -1,7 +1,9 @@
 import { AccessDeniedError } from "../errors/index.js";
+import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
+import { chained, flattened, type Items, mapped } from "../model/sequences.js";
 import { collected, inBatches } from "../model/batches.js";
 import {
-  filterInSlices,
+  byText,
   forEachInSlices,
   groupInSlices,
   inSlices,
@@ -31,7 +33,7 @@ import type { Job } from "./job.js";
 import { NOT_EMPTY, TreeLayout } from "./layout.js";
 import { lastRightsOf } from "./recorded-parents.js";
 import type { Cause } from "./request.js";
-import { Spared } from "./spared.js";
+import { SPARED, Spared } from "./spared.js";
 import { blank, failed, left, marked, type RestorePlan, type Step, stateOf } from "./step.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
@@ -47,10 +49,10 @@ const idle = (path: FilePath): Step => ({ ...blank, path, type: "file", action: 
 /** Plans to take back the changes of one cause. Each path goes back as far as the newest change that has another one. */
 export class Undo {
   private readonly globs: TreeGlobs;
-  private readonly hidden: FilePath[] = [];
-  private readonly hardLinks = new HardLinks();
+  private readonly hidden: SpillList<FilePath>;
+  private readonly hardLinks: HardLinks;
   /** The times that directories had before the cause. */
-  private readonly times = new Map<FilePath, bigint>();
+  private readonly times: SpillMap<FilePath, bigint>;
   private readonly oldNames: OldNames;
   private capture: UndoCapture | undefined;
 
@@ -58,56 +60,76 @@ export class Undo {
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private cause: Cause,
+    private readonly spill: Spill,
     private readonly stop: AbortSignal,
   ) {
+    this.hidden = spill.list();
+    this.hardLinks = new HardLinks(spill);
+    this.times = spill.map();
     this.globs = new TreeGlobs(job.request);
     this.oldNames = new OldNames(dependencies.volume);
   }
 
   async plan(onPath: () => void): Promise<Omit<RestorePlan, "before">> {
-    const { dependencies, cause } = this;
+    const { dependencies, cause, spill } = this;
     const earlier = cause.by === "restore" ? await dependencies.jobs.readPlan(cause.id) : undefined;
-    const before = earlier?.before ?? [];
-    const parents = await setInSlices(before, ({ path, mtimeNs }) => (mtimeNs === undefined ? [path] : []));
-    const changed = earlier && (await setInSlices(earlier.steps, ({ path, change }) => (change ? [path] : [])));
-    await forEachInSlices(parents, (path) => changed?.add(path));
-    const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
-      const found = await this.pathOf(path, parents.has(path), true);
-      return found.steps.length + found.ends.length > 0 ? found : undefined;
-    };
-    const paths = changed ?? (await this.paths());
-    const found = await collected(inBatches(this.selected(paths, onPath), plan));
+    using found = await this.find(earlier, onPath);
     const { moves, others = [] } = earlier
       ? { moves: await this.movesBack(earlier.steps, found), others: [] }
       : await this.movesAt(found);
-    const wanted: Step[] = [];
-    await forEachInSlices(found.concat(others), ({ steps }) => wanted.push(...steps));
-    const paired = await UndoMoves.of(moves);
-    await paired.keepWith(await new Spared(this.job.request).keepIn(wanted));
+    const paired = await UndoMoves.of(spill, moves);
+    using wanted = spill.list<Step>();
+    using kept = spill.list<FilePath>();
+    const spared = new Spared(this.job.request);
+    for await (const { steps } of chained(found, others))
+      for (const step of steps) {
+        const isSpared = await spared.isDeletedBy(step);
+        if (isSpared) await kept.push(step.path);
+        await wanted.push(isSpared ? left(step, SPARED) : step);
+      }
+    await paired.keepWith(kept);
     await this.hardLinks.addSurvivors(dependencies, this.job, this.stop);
     const arranged = await this.arrange(await this.hardLinks.applyTo(wanted), paired);
-    const steps = [...this.hiddenSteps(), ...(this.capture ? await withoutParents(arranged) : arranged)];
+    const steps = chained(await this.hiddenSteps(), this.capture ? withoutParents(arranged) : arranged);
     if (!earlier) return { steps, after: await this.timesAfter(steps) };
-    const touched = await setInSlices(steps, directoriesOf);
-    return { steps, after: before.filter(({ path, mtimeNs }) => mtimeNs !== undefined && touched.has(path)) };
+    const touched = await spill.setOf(steps, directoriesOf);
+    const after = mapped(earlier.before, async (state) =>
+      state.mtimeNs !== undefined && (await touched.has(state.path)) ? state : undefined,
+    );
+    return { steps, after };
+  }
+
+  /** The selected paths with which the undo has to do anything. `earlier` is the plan of a job that is undone. */
+  private async find(earlier: RestorePlan | undefined, onPath: () => void): Promise<SpillList<UndoPath>> {
+    const { spill } = this;
+    const { steps = [], before = [] } = earlier ?? {};
+    using parents = await spill.setOf(before, ({ path, mtimeNs }) => (mtimeNs === undefined ? [path] : []));
+    using changed = await spill.setOf(steps, ({ path, change }) => (change ? [path] : []));
+    for await (const path of parents.keys()) await changed.add(path);
+    const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
+      const found = await this.pathOf(path, await parents.has(path), true);
+      return found.steps.length + found.ends.length > 0 ? found : undefined;
+    };
+    const paths = earlier ? changed.keys() : await this.paths();
+    return await spill.listOf(flattened(inBatches(this.selected(paths, onPath), plan)));
   }
 
   /** A directory to which a capture has given no new time still has the old one, and keeps it. */
-  private timesAfter(steps: readonly Step[]) {
+  private timesAfter(steps: Items<Step>) {
     const directories = new FoundDirectories(this.dependencies);
     const liveTimeOf = async (path: FilePath) => {
       const live = this.capture && (await directories.at(path));
       return live?.type === "directory" ? live.mtimeNs : undefined;
     };
-    return timesAfter(this.dependencies, this.job, directories, steps, this.times, liveTimeOf);
+    return timesAfter(this.dependencies, this.job, this.spill, directories, steps, this.times, liveTimeOf);
   }
 
-  private async paths(): Promise<Iterable<FilePath> | AsyncIterable<FilePath>> {
+  private async paths(): Promise<Items<FilePath>> {
     const { dependencies, cause } = this;
     const { path, tree } = this.job.request;
     if (cause.by !== "operation") return tree ? dependencies.managed.within(path) : [path as FilePath];
     const record = await recordOf(dependencies, cause.id);
-    if (!record?.changes[0]?.captured) return await this.pathsOf(record);
+    if (!record?.changes[0]?.captured) return await this.spill.listOf(this.pathsOf(record), byText);
     this.capture = await UndoCapture.of(dependencies, record);
     this.cause = this.capture.cause;
     // A history that does not read may have a change of the capture, and the step reports why.
@@ -116,24 +138,22 @@ export class Undo {
         ({ hasSelected }) => hasSelected,
         () => true,
       );
-    return await collected(
-      inBatches(this.capture.candidates(path, this.stop), async (each) => ((await isFound(each)) ? each : undefined)),
-    );
+    const candidates = this.capture.candidates(path, this.stop);
+    const found = inBatches(candidates, async (each) => ((await isFound(each)) ? each : undefined));
+    return await this.spill.listOf(flattened(found));
   }
 
-  private async pathsOf(record: OperationRecord | undefined): Promise<FilePath[]> {
-    const paths: FilePath[] = [];
+  private async *pathsOf(record: OperationRecord | undefined): AsyncGenerator<FilePath> {
     const parts = record?.large ? this.dependencies.journals.packed.partsOf(record.operation) : [record];
-    for await (const part of parts) for (const { path } of part?.changes ?? []) paths.push(path);
-    return paths;
+    for await (const part of parts) for (const { path } of part?.changes ?? []) yield path;
   }
 
   /** Globs and counts never meet a path that the caller may not read: they would let it guess the name. */
-  private async *selected(paths: Iterable<FilePath> | AsyncIterable<FilePath>, onPath: () => void) {
+  private async *selected(paths: Items<FilePath>, onPath: () => void) {
     for await (const path of paths) {
       await yieldIfDue();
       if (!this.dependencies.rights.allows(this.job, "read", path)) {
-        this.hidden.push(path);
+        await this.hidden.push(path);
         continue;
       }
       onPath();
@@ -142,13 +162,13 @@ export class Undo {
   }
 
   /** One failure stands for all paths that the caller may not read, unless the request rules out that it selects any. */
-  private hiddenSteps(): Step[] {
+  private async hiddenSteps(): Promise<Step[]> {
     const { dependencies, job } = this;
     const { path: top, tree, identity } = job.request;
     if (this.hidden.length === 0 || dependencies.rights.allows(job, "read", top, tree)) return [];
-    for (const path of this.hidden.filter((each) => isWithin(each, top)))
+    for await (const path of this.hidden)
       try {
-        dependencies.rights.demand(job, "read", path);
+        if (isWithin(path, top)) dependencies.rights.demand(job, "read", path);
       } catch {
         // The audit trail has the path now, and the caller must not get it.
       }
@@ -157,20 +177,20 @@ export class Undo {
   }
 
   /** Arranges the steps. When one end of a move turns out not to work, it does so again without the other end. */
-  private async arrange(all: readonly Step[], moves: UndoMoves): Promise<Step[]> {
-    const { dependencies, job } = this;
+  private async arrange(all: Items<Step>, moves: UndoMoves): Promise<Items<Step>> {
+    const { dependencies, job, spill } = this;
     const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose, parentOf: this.parentOf };
     for (let [wanted, pass] = [all, 1]; ; pass++) {
-      const fitted = await moves.applyTo(wanted);
-      const changed = await setInSlices(fitted, ({ path, change }) => (change ? [path] : []));
-      const steps = await new TreeLayout(dependencies, new Intents(dependencies, job), rules).arrange(fitted);
-      await forEachInSlices(steps, ({ path, change, serves }) => change && !serves && changed.delete(path));
-      if (pass === PASSES_MAX || !(await moves.keepWith([...changed]))) return steps;
-      const refused = await groupInSlices(
-        await filterInSlices(steps, ({ path }) => changed.has(path)),
-        ({ path }) => path,
-      );
-      wanted = await mapInSlices(wanted, (step) => (step.change && refused.get(step.path)?.at(-1)) || step);
+      using fitted = await spill.listOf(moves.applyTo(wanted));
+      using changed = await spill.setOf(fitted, ({ path, change }) => (change ? [path] : []));
+      const layout = new TreeLayout(dependencies, spill, new Intents(dependencies, job), rules);
+      const steps = await layout.arrange(fitted, this.stop);
+      for await (const { path, change, serves } of steps) if (change && !serves) await changed.delete(path);
+      if (pass === PASSES_MAX || !(await moves.keepWith(changed.keys()))) return steps;
+      const refused = spill.map<FilePath, Step>();
+      for await (const step of steps) if (await changed.has(step.path)) await refused.set(step.path, step);
+      steps[Symbol.dispose]();
+      wanted = mapped(wanted, async (step) => (step.change && (await refused.get(step.path))) || step);
     }
   }
 
@@ -178,47 +198,49 @@ export class Undo {
    * The moves of the selected paths. An end outside of the selection stays if it would need a step. Only the undo of the
    * last change of one file follows a move to its other end, since no request of that kind could select both.
    */
-  private async movesAt(found: readonly UndoPath[]): Promise<{ moves: Move[]; others?: UndoPath[] }> {
-    const { cause, job } = this;
+  private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<Move>; others?: Items<UndoPath> }> {
+    const { cause, job, spill } = this;
     const outside = await this.pathsBeside(found);
     if (cause.by === "labels" && cause.isLastOnly && !job.request.tree) {
       const going = ({ source, target }: Move) => [source, target].filter((end) => end?.fate === "taken back");
       const has = (move: Move, path: string) => going(move).some((end) => end?.path === path);
-      const moves = (await movesOf([...found, ...outside])).filter((move) => has(move, job.request.path));
-      return { moves, others: outside.filter(({ path }) => moves.some((move) => has(move, path))) };
+      const moves: Move[] = [];
+      for await (const move of await movesOf(spill, chained(found, outside))) if (has(move, job.request.path)) moves.push(move);
+      const others = mapped(outside, (each) => (moves.some((move) => has(move, each.path)) ? each : undefined));
+      return { moves, others };
     }
     const stays = (end: MoveEnd): MoveEnd => (end.fate === "undone" ? end : { ...end, fate: "stays" });
-    const kept = await mapInSlices(outside, (each) =>
+    const kept = mapped(outside, (each) =>
       each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) },
     );
-    return { moves: await movesOf([...found, ...kept]) };
+    return { moves: await movesOf(spill, chained(found, kept)) };
   }
 
   /** The other paths of the operations that have moved the selected ones. */
-  private async pathsBeside(found: readonly UndoPath[]): Promise<UndoPath[]> {
-    const { dependencies, job } = this;
-    const paths = new Set<FilePath>();
-    for (const operation of await setInSlices(found, ({ ends }) => ends.map((end) => end.operation)))
-      for await (const path of inSlices(
-        await this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown)),
-      ))
-        if (dependencies.rights.allows(job, "read", path)) paths.add(path);
-    await forEachInSlices(found, ({ path }) => paths.delete(path));
-    return await collected(inBatches(paths, (path) => this.pathOf(path, false)));
+  private async pathsBeside(found: Items<UndoPath>): Promise<Items<UndoPath>> {
+    const { dependencies, job, spill } = this;
+    using paths = spill.set<FilePath>();
+    using operations = await spill.setOf(found, ({ ends }) => ends.map((end) => end.operation));
+    for await (const operation of operations.keys())
+      for await (const path of this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown))) {
+        if (dependencies.rights.allows(job, "read", path)) await paths.add(path);
+        await yieldIfDue();
+      }
+    for await (const { path } of found) await paths.delete(path);
+    return await spill.listOf(flattened(inBatches(paths.keys(), (path) => this.pathOf(path, false))));
   }
 
   /** An undo that took back a move has moved the file itself. Its plan names both ends. */
-  private async movesBack(earlier: readonly Step[], found: readonly UndoPath[]): Promise<Move[]> {
-    const planned = await groupInSlices(found, ({ path }) => path);
+  private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<Move>> {
+    using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
     const endAt = async (path: FilePath): Promise<Move["source"]> => {
       if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
-      if (planned.get(path)?.[0]?.steps[0]?.change) return { path, fate: "taken back" };
+      if (await planned.has(path)) return { path, fate: "taken back" };
       return { path, fate: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
     };
-    const pairs = await setInSlices(earlier, ({ path, after = [] }) => after.map((origin) => [path, origin] as const));
-    return await collected(
-      inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) })),
-    );
+    const pairs = flattened(mapped(earlier, ({ path, after }) => after?.map((origin) => [path, origin] as const)));
+    const moves = inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) }));
+    return await this.spill.listOf(flattened(moves));
   }
 
   private async pathOf(path: FilePath, isParent: boolean, isSelected = false): Promise<UndoPath> {
@@ -226,7 +248,7 @@ export class Undo {
       const history = await UndoHistory.read(this.dependencies.revisions, path, this.cause);
       const { steps, fromRevision } = await this.stepsOf(path, history);
       const mtimeNs = isSelected ? history.directoryTimeBefore : undefined;
-      if (mtimeNs !== undefined) this.times.set(path, mtimeNs);
+      if (mtimeNs !== undefined) await this.times.set(path, mtimeNs);
       const ends = endsOf(history, steps[0]?.action === "LEFT" ? undefined : fromRevision);
       return { path, ends, steps: steps.length === 0 && isParent ? await this.withoutParent(path) : steps };
     } catch (error) {
@@ -272,7 +294,7 @@ export class Undo {
     if (before.is === "content" && hasContent(type)) {
       const { sizeBytes, operation, hardLinkId } = before.source;
       const change = { kind: "RESTORE", operation, undoTo } as const;
-      if (hardLinkId) this.hardLinks.add(hardLinkId, { path, change });
+      if (hardLinkId) await this.hardLinks.add(hardLinkId, { path, change });
       return marked({ ...step, sourceRevision: undoTo, sizeBytes, change }, before.source);
     }
     const { mode, rights } = oldest.before ?? ((oldest.isCaptured && history.before(oldest)) || oldest);
@@ -313,8 +335,8 @@ export class Undo {
 }
 
 /** A capture also finds the directories that the service has made as parents. What stays in one speaks for itself. */
-const withoutParents = (steps: readonly Step[]): Promise<Step[]> =>
-  filterInSlices(steps, ({ type, note }) => type !== "directory" || note !== NOT_EMPTY);
+const withoutParents = (steps: Items<Step>): Items<Step> =>
+  mapped(steps, (step) => (step.type === "directory" && step.note === NOT_EMPTY ? undefined : step));
 
 const typeOf = (held: Held): Step["type"] | "" => (held.is === "content" ? held.source.type : "");
 

@@ -1,7 +1,7 @@
 /** What the command says about the space of a restore, and about `--make-room`. */
 import { type RestoreProgress, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
-import { CliError } from "./failure.js";
+import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { agrees } from "./question.js";
 import { sizeText } from "./shown.js";
@@ -33,10 +33,12 @@ export function roomLines({ room, contentsDropped, bytesDropped }: RestoreProgre
   return lines;
 }
 
-/** Asks the person at the terminal if a plan drops anything. Throws unless they agree. */
+/** Asks the person at the terminal if a plan drops anything. Throws unless they agree, and so in a script. */
 export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
   const { progress } = await context.client.getRestore(planId, { signal: context.signal });
   if (!progress?.contentsDropped) return;
+  if (!context.output.isAttended)
+    throw new CliError("This plan drops data for good. Nothing was done; give --yes to apply it.", EXIT.usage);
   for (const line of roomLines(progress, true)) context.output.note(line);
   if (!(await agrees(context))) throw new CliError("Nothing was changed.");
 }
@@ -54,7 +56,8 @@ export async function proposeMakeRoom(
   const job = hasEnded ? await client.getRestore(restoreId, { signal }).catch(() => undefined) : undefined;
   const error = job?.error ? SafefileError.fromStatus(job.error) : failure;
   const isRefused = error instanceof SafefileError && error.metadata.remedy === "make_room";
-  if (!isRefused && job?.progress?.room?.fits !== false) return;
+  const room = job?.progress?.room;
+  if (!isRefused && !(room && room.neededBytes > room.freeBytes)) return;
   const texts = ["restore ", ""];
   const values = [path];
   for (const name of [...REPEATED.split(" "), ...(flags.overwrite === "always" ? [] : ["overwrite"])])

@@ -113,7 +113,7 @@ export async function applyPlan(
 ): Promise<void> {
   const { client, signal } = context;
   const { requestId, lockId } = flags;
-  if (!flags.yes && context.output.isAttended) await confirmDrops(context, planId);
+  if (!flags.yes) await confirmDrops(context, planId);
   await showStarted(context, await client.startPlan(planId, { requestId, lockId, signal }), flags);
 }
 

@@ -34,7 +34,7 @@ export function Room({ restore: { request, progress } }: { restore: Restore }) {
     ) : null;
   const { $typeName: _, ...same } = request;
   const mayHelp = !request.makeRoom && !request.targetPath && request.point.case?.startsWith("asOf");
-  return mayHelp ? <MakeRoom wanted={{ ...same, requestId: "" }} /> : null;
+  return mayHelp && room.neededBytes > room.freeBytes ? <MakeRoom wanted={{ ...same, requestId: "" }} /> : null;
 }
 
 export function MakeRoom({ wanted }: { wanted: Parameters<typeof preview>[0] }) {

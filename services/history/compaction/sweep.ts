@@ -61,7 +61,7 @@ export class Sweep {
     await this.removeObjects(manifest, redundancy);
     this.before = manifest;
     for (const fenced of inEachRoot(this.dependencies.volume, "fenced"))
-      await this.remove(fenced, (each) => this.isOfClosed(each.split(".")[0]));
+      await this.remove(fenced, async (each) => each.endsWith(".spill") || (await this.isOfClosed(each.split(".")[0])));
     await this.remove(TREES, (each) => this.isDeadWorkplace(each));
     await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;

@@ -1,4 +1,6 @@
 import { collected, inBatches } from "../../model/batches.js";
+import { type Spill, type SpillSet } from "../../volume/spill/spill.js";
+import { flattened, type Items, mapped } from "../../model/sequences.js";
 import type { Content } from "../../model/content.js";
 import { damageOf, SAMPLE_BYTES } from "../../model/damage.js";
 import { forEachInSlices, sortedInSlices } from "../../model/event-loop.js";
@@ -12,52 +14,81 @@ import type { Drop } from "../step.js";
 import type { Cost } from "./cost.js";
 import { Samples } from "./samples.js";
 
+/** About so many revisions are weighed, or erased, at once. */
+export const STORED_DROPS_MAX = 20_000;
+
+/** A drop, with the inode of a live file that has several names. */
+interface Found {
+  readonly drop: Drop;
+  readonly inode: bigint | undefined;
+}
+
+const surestFirst = ({ drop: one }: Found, { drop: other }: Found): number =>
+  other.signs - one.signs || other.savedBytes - one.savedBytes;
+
 /** Finds all that `--make-room` may drop: what other programs wrote after the point, at the paths of the restore. */
 export class Candidates {
   private readonly samples: Samples;
   /** The files that the restore brings back to an empty path. */
-  private readonly missing = new Set<string>();
+  private readonly missing: SpillSet<FilePath>;
 
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly point: Point,
+    private readonly spill: Spill,
     private readonly stop: AbortSignal,
   ) {
     this.samples = new Samples(dependencies);
+    this.missing = spill.set();
   }
 
-  /** The surest damage first, and then the largest. The `vanished` paths are empty both at the point and now. */
-  async among(costs: readonly Cost[], vanished: readonly FilePath[]): Promise<Drop[]> {
-    const paths = new Map<FilePath, Cost | undefined>(vanished.map((path) => [path, undefined]));
-    await forEachInSlices(costs, (cost) => {
+  /** The surest damage first, and then the largest. The `stepless` paths hold what they held at the point. */
+  async among(costs: Items<Cost>, stepless: Items<FilePath>): Promise<Items<Drop>> {
+    const { spill } = this;
+    using paths = spill.map<FilePath, { readonly cost?: Cost }>();
+    for await (const path of stepless) await paths.set(path, {});
+    for await (const cost of costs) {
       const { path, change, seen, action, type } = cost.step;
-      if (type === "file" && change && seen === "") this.missing.add(path);
-      if ((change || action === "UNCHANGED") && !paths.get(path)) paths.set(path, cost);
-    });
-    const atPath = ([path, cost]: [FilePath, Cost | undefined]) => {
+      if (type === "file" && change && seen === "") await this.missing.add(path);
+      if (change || action === "UNCHANGED") await paths.update(path, (first) => (first?.cost ? first : { cost }));
+    }
+    const found = inBatches(paths, async ([path, { cost }]) => {
       this.stop.throwIfAborted();
       // Nothing is dropped at a path whose history or file does not read: it may be the last copy (I19).
-      return this.at(path, cost).catch(() => []);
-    };
-    const found = (await collected(inBatches(paths, atPath))).flat();
-    const stored = found.filter(({ revision }) => revision > 0);
-    const weights = await this.dependencies.history.dropping(this.job.id, this.stop, (drops) => drops.weigh(stored));
-    const useful = found
-      .map((drop) => (drop.revision > 0 ? { ...drop, savedBytes: weights.get(keyOf(drop)) ?? 0 } : drop))
-      .filter(({ savedBytes }) => savedBytes > 0);
-    const sorted = await sortedInSlices(
-      useful,
-      (one, other) => other.signs - one.signs || other.savedBytes - one.savedBytes,
-    );
-    // The names of one live file follow each other, since its blocks are free only without all of them.
-    const files = new Map<bigint | Drop, Drop[]>();
-    await forEachInSlices(sorted, (drop) => {
-      const file = (drop.revision === 0 && paths.get(drop.path)?.linked?.inode) || drop;
-      if (files.has(file)) files.get(file)!.push(drop);
-      else files.set(file, [drop]);
+      const drops = await this.at(path, cost).catch(() => []);
+      return drops.map((drop) => ({ drop, inode: drop.revision === 0 ? cost?.linked?.inode : undefined }));
     });
-    return [...files.values()].flat();
+    using sorted = spill.list(surestFirst);
+    // The revisions of one path are weighed together, since they are deltas of each other.
+    const part: Found[] = [];
+    for await (const ofPath of flattened(found)) {
+      for (const each of ofPath) part.push(each);
+      if (part.length >= STORED_DROPS_MAX) await sorted.pushAll(await this.weighed(part.splice(0)));
+    }
+    return await this.withNamesTogether(await sorted.pushAll(await this.weighed(part)));
+  }
+
+  /** Those that would free space, each with how much. */
+  private async weighed(found: readonly Found[]): Promise<Found[]> {
+    const stored = found.flatMap(({ drop }) => (drop.revision > 0 ? drop : []));
+    const weights = await this.dependencies.history.dropping(this.job.id, this.stop, (drops) => drops.weigh(stored));
+    return found.flatMap(({ drop, inode }) => {
+      const savedBytes = drop.revision > 0 ? (weights.get(keyOf(drop)) ?? 0) : drop.savedBytes;
+      return savedBytes > 0 ? { drop: { ...drop, savedBytes }, inode } : [];
+    });
+  }
+
+  /** The names of one live file follow each other, since its blocks are free only without all of them. */
+  private async withNamesTogether(sorted: Items<Found>): Promise<Items<Drop>> {
+    using firstNames = this.spill.map<string, number>();
+    const placed = this.spill.list<[number, Drop]>(([one], [other]) => one - other);
+    for await (const { drop, inode } of sorted) {
+      const at = placed.length;
+      const first = inode ? await firstNames.update(String(inode), (earlier = at) => earlier) : undefined;
+      await placed.push([first ?? at, drop]);
+    }
+    return mapped(placed, ([, drop]) => drop);
   }
 
   private async at(path: FilePath, cost: Cost | undefined): Promise<Drop[]> {
@@ -96,7 +127,7 @@ export class Candidates {
   /** A ruined content counts twice, and an unrelated one under the name of a missing file with a new suffix once. */
   private async signsOf(path: FilePath, then: Content | undefined, now: Buffer): Promise<number> {
     const former = path.replace(/\.[^./]*$/, "") as FilePath;
-    const isRenamed = !then && this.missing.has(former);
+    const isRenamed = !then && (await this.missing.has(former));
     const good = isRenamed ? (await this.dependencies.timeline.at(former, this.point)).revision?.content : then;
     if (!good) return 0;
     const before = await this.samples.ofRevision(good);

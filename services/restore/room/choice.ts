@@ -1,5 +1,7 @@
 import { leftBytesOf } from "../../capture/engine/room.js";
-import { forEachInSlices } from "../../model/event-loop.js";
+import { type Spill, type SpillList } from "../../volume/spill/spill.js";
+import { type Items, repeatable } from "../../model/sequences.js";
+import { byText } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { blank, type Drop, isFileState, type Step } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";
@@ -14,35 +16,91 @@ const ROUNDS_MAX = 4;
 
 type SpareOf = (disk: Disk) => number;
 
-/** Chooses what `--make-room` drops. Changes nothing. */
-export class Choice {
-  constructor(
-    private readonly disks: readonly Disk[],
-    private readonly costs: readonly Cost[],
-  ) {}
+/** A drop, with its place among the candidates. */
+type Candidate = Pick<Drop, "signs" | "savedBytes"> & { readonly at: number };
+/** Says which candidates are dropped. */
+type Chosen = (candidate: Candidate) => boolean;
 
-  /** The first of `candidates` that make the restore fit; undefined if all are too few. */
-  async among(candidates: readonly Drop[]): Promise<readonly Drop[] | undefined> {
-    const spareBytes = this.costs.reduce((sum, { step }) => sum + recordBytesOf(step), SPARE_BYTES);
-    const damaged = candidates.filter(({ signs }) => signs > 0);
+/** The candidates that go with the step of their path: its live file, and its newest revision. */
+interface Replaced {
+  readonly live?: Candidate;
+  readonly newest?: Candidate;
+}
+
+export const ALL: Chosen = () => true;
+const DAMAGED: Chosen = ({ signs }) => signs > 0;
+
+/**
+ * Chooses what `--make-room` drops, by a binary search over the list of candidates. Each step is joined with its
+ * candidates once, so that a probe is a pass over two lists and looks nothing up. Changes nothing.
+ */
+export class Choice {
+  private readonly steps: SpillList<Replaced & { readonly cost: Cost }>;
+  /** The revisions that can go before the first step. */
+  private readonly older: SpillList<Candidate>;
+  private count = 0;
+  private spareBytes = SPARE_BYTES;
+
+  private constructor(
+    private readonly disks: readonly Disk[],
+    private readonly spill: Spill,
+    private readonly candidates: Items<Drop>,
+    private readonly stop: AbortSignal,
+  ) {
+    this.steps = spill.list();
+    this.older = spill.list();
+  }
+
+  static async of(disks: readonly Disk[], spill: Spill, costs: Items<Cost>, candidates: Items<Drop>, stop: AbortSignal) {
+    const choice = new Choice(disks, spill, candidates, stop);
+    using sorted = spill.list<[FilePath, Replaced]>(([one], [other]) => byText(one, other));
+    for await (const { path, revision, isNewest, signs, savedBytes } of candidates) {
+      const candidate = { at: choice.count++, signs, savedBytes };
+      if (revision === 0) await sorted.push([path, { live: candidate }]);
+      else if (isNewest) await sorted.push([path, { newest: candidate }]);
+      else await choice.older.push(candidate);
+    }
+    using byPath = spill.map<FilePath, Replaced>();
+    for await (const [path, replaced] of sorted) await byPath.update(path, (other) => ({ ...other, ...replaced }));
+    for await (const cost of costs) {
+      choice.spareBytes += recordBytesOf(cost.step);
+      await choice.steps.push({ cost, ...(cost.step.change && (await byPath.delete(cost.step.path))) });
+    }
+    return choice;
+  }
+
+  /** The first candidates that make the restore fit; all if they are too few. */
+  async choose(): Promise<Chosen> {
+    const { spareBytes } = this;
     // Damaged files do not get the space without which captures stop. Any other file does.
-    if (fits(await (await this.forecast(damaged)).room()))
-      return (await this.fewest(damaged, ({ room }) => spareBytes + leftBytesOf(room))) ?? damaged;
-    return (await this.fewest(candidates, () => spareBytes)) ?? (await this.fewest(candidates, () => 0));
+    if (fits((await this.forecast(DAMAGED)).room()))
+      return (await this.fewest(DAMAGED, ({ room }) => spareBytes + leftBytesOf(room))) ?? DAMAGED;
+    return (await this.fewest(ALL, () => spareBytes)) ?? (await this.fewest(ALL, () => 0)) ?? ALL;
+  }
+
+  async *dropsOf(chosen: Chosen): AsyncGenerator<Drop> {
+    let at = 0;
+    for await (const drop of this.candidates) if (chosen({ ...drop, at: at++ })) yield drop;
   }
 
   /** One rename replaces a dropped file. It is deleted beforehand only if nothing else fits. */
-  async forecast(drops: readonly Drop[], spareOf?: SpareOf): Promise<Forecast> {
-    const atomic = await this.without(drops, Number.POSITIVE_INFINITY);
-    if (fits(await atomic.room(spareOf))) return atomic;
-    return await this.without(drops, Math.min(...this.disks.map(({ room }) => room.freeBytes)) / 2);
+  async forecast(chosen: Chosen, spareOf?: SpareOf): Promise<Forecast> {
+    const { disks, spill } = this;
+    this.stop.throwIfAborted();
+    let olderBytes = 0;
+    for await (const each of this.older) if (chosen(each)) olderBytes += each.savedBytes;
+    const costsWith = (stagedBytesMax: number) => repeatable(() => this.without(chosen, stagedBytesMax));
+    const atomic = await Forecast.of(disks, spill, costsWith(Number.POSITIVE_INFINITY), olderBytes);
+    if (fits(atomic.room(spareOf))) return atomic;
+    const freeBytes = Math.min(...disks.map(({ room }) => room.freeBytes));
+    return await Forecast.of(disks, spill, costsWith(freeBytes / 2), olderBytes);
   }
 
-  private async fewest(candidates: readonly Drop[], spareOf: SpareOf): Promise<Drop[] | undefined> {
-    const needed: Drop[] = [];
-    const first = (count: number) => candidates.slice(0, count).concat(needed);
-    const suffices = async (count: number) => fits(await (await this.forecast(first(count), spareOf)).room(spareOf));
-    let count = candidates.length;
+  private async fewest(among: Chosen, spareOf: SpareOf): Promise<Chosen | undefined> {
+    const needed: number[] = [];
+    const first = (count: number) => (each: Candidate) => among(each) && (each.at < count || needed.includes(each.at));
+    const suffices = async (count: number) => fits((await this.forecast(first(count), spareOf)).room(spareOf));
+    let { count } = this;
     if (!(await suffices(count))) return undefined;
     for (let round = 0; round < ROUNDS_MAX && count > 0; round++) {
       for (let low = (await suffices(count - 1)) ? 0 : count; low < count; ) {
@@ -51,38 +109,27 @@ export class Choice {
         else low = middle + 1;
       }
       // The last one has to go. If it is large, some before it can stay.
-      if (count > 0) needed.unshift(candidates[--count]!);
+      if (count > 0) needed.push(--count);
     }
     return first(count);
   }
 
   /** A dropped file is deleted beforehand if what replaces it is larger than `stagedBytesMax`. */
-  private async without(drops: readonly Drop[], stagedBytesMax: number): Promise<Forecast> {
-    const live = new Set<FilePath>();
-    const newest = new Map<FilePath, number>();
-    let olderBytes = 0;
-    await forEachInSlices(drops, ({ path, revision, isNewest, savedBytes }) => {
-      if (revision === 0) live.add(path);
-      else if (isNewest) newest.set(path, savedBytes);
-      else olderBytes += savedBytes;
-    });
-    const deletions: Cost[] = [];
-    const costs: Cost[] = [];
-    await forEachInSlices(this.costs, (whole) => {
+  private async *without(chosen: Chosen, stagedBytesMax: number): AsyncGenerator<Cost> {
+    for await (const { cost: whole, live, newest } of this.steps) {
+      const erased = newest && chosen(newest) ? newest.savedBytes : 0;
+      const discards = live !== undefined && chosen(live);
       const { path, change, seen } = whole.step;
-      const erased = newest.get(path) ?? 0;
-      if (!change || (erased === 0 && !live.has(path))) return costs.push(whole);
-      newest.delete(path);
-      const discards = live.delete(path);
       const cost = { ...whole, erased, ...(discards && { kept: 0, step: { ...whole.step, discards } }) };
       // Only a transaction can discard a file, and it makes no hard links.
-      const goesFirst = cost.written > stagedBytesMax || (discards && change.hardLink?.of);
-      if (!goesFirst || cost.kept > 0 || !isFileState(seen)) return costs.push(cost);
+      const goesFirst = cost.written > stagedBytesMax || (discards && change?.hardLink?.of);
+      if ((erased === 0 && !discards) || !goesFirst || cost.kept > 0 || !isFileState(seen)) {
+        yield cost;
+        continue;
+      }
       const deletion: Step = { ...blank, path, type: "file", action: "DELETED", seen, change: { kind: "DELETE" } };
-      deletions.push({ ...cost, written: 0, step: { ...deletion, serves: path, discards } });
-      return costs.push({ ...whole, freed: 0, kept: 0, step: { ...whole.step, seen: "" } });
-    });
-    const at = costs.findIndex(({ step: { change } }) => change && !change.keepsDirectory);
-    return await Forecast.of(this.disks, costs.slice(0, at).concat(deletions, costs.slice(at)), olderBytes);
+      yield { ...cost, written: 0, isAhead: true, step: { ...deletion, serves: path, discards } };
+      yield { ...whole, freed: 0, kept: 0, step: { ...whole.step, seen: "" } };
+    }
   }
 }

@@ -2,7 +2,7 @@
 import { isOutsideEtag } from "../../storage/protocol/heads.js";
 import type { Step } from "../step.js";
 
-const BLOCK_BYTES = 4096;
+export const BLOCK_BYTES = 4096;
 /**
  * What the plan, the log, the audit trail, a pack and a head table take for one change, and for each character of its
  * path.
@@ -23,6 +23,8 @@ export interface Cost {
   readonly kept: number;
   /** A dropped revision that can go only after this step, because it is the newest of its path until then. */
   readonly erased: number;
+  /** The step deletes a dropped file before any file is restored. */
+  readonly isAhead?: true;
 }
 
 export const inBlocks = (sizeBytes: number): number => BLOCK_BYTES * Math.ceil(sizeBytes / BLOCK_BYTES);

@@ -14,11 +14,12 @@ export class Disk {
     readonly reserveGrowth: (packBytes: number) => number,
   ) {}
 
-  /** Those that tell their size. */
-  static async all({ volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">): Promise<Disk[]> {
+  /** Those that tell their size. The `spilledBytes` of a planner count as free: they are gone before the first step. */
+  static async all({ volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">, spilledBytes = 0): Promise<Disk[]> {
     const isShared = sharesSpace(volume);
     const isNetwork = volume.kind === "network";
-    const history = await historyOf(volume).space?.().room();
+    const room = await historyOf(volume).space?.().room();
+    const history = room && { ...room, freeBytes: room.freeBytes + spilledBytes };
     const tree = isShared ? undefined : await volume.space?.().room();
     return [
       ...(history ? [new Disk(history, isShared, true, isNetwork, await reserve.growth())] : []),

@@ -1,26 +1,31 @@
 import { BATCH } from "../../model/batches.js";
-import { eachOf } from "../../model/each.js";
+import { type Spill, type SpillList } from "../../volume/spill/spill.js";
+import { flattened, type Items, repeatable, runsOf } from "../../model/sequences.js";
+import { batchesOf, eachOf } from "../../model/each.js";
 import { byText, filterInSlices, mapInSlices, setInSlices, sortedInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { pointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { Job } from "../job.js";
 import { type Drop, isFileState, type Step } from "../step.js";
-import { phaseOf } from "../transactions.js";
+import { orderIn, phaseOf } from "../transactions.js";
 import { Candidates } from "./candidates.js";
-import { Choice } from "./choice.js";
+import { ALL, Choice } from "./choice.js";
 import { type Cost, costOf } from "./cost.js";
 import { Disk } from "./disks.js";
 import { Forecast } from "./forecast.js";
 import { fits, type RestoreRoom } from "./refusal.js";
 import { Samples } from "./samples.js";
 
+/** The costs of so many steps are found side by side. */
+const WINDOW = 1_000;
+
 export interface Fitted {
   /** Undefined where it cannot be told. */
   readonly room?: RestoreRoom;
   /** The steps in the order and the transactions for a tight volume. Undefined where space is ample. */
-  readonly batches?: readonly Step[];
-  readonly drops?: readonly Drop[];
+  readonly batches?: Items<Step>;
+  readonly drops?: Items<Drop>;
 }
 
 /** Fits a plan into the free space (docs/internals/restore-space.md). Changes no file and no revision. */
@@ -28,33 +33,48 @@ export class Fitting {
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
+    private readonly spill: Spill,
     private readonly stop: AbortSignal,
   ) {}
 
   /** `listed` is what a dry run has said that it drops. Its job drops that, or nothing. */
-  async run(steps: readonly Step[], vanished: readonly FilePath[], listed?: readonly Drop[]): Promise<Fitted> {
-    const { dependencies, job, stop } = this;
+  async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
+    const { dependencies, job, spill, stop } = this;
     const { archive, makeRoom, dryRun } = job.request;
     if (makeRoom && !dryRun) await dependencies.history.upgrade(stop);
-    const disks = archive || !(await dependencies.large.isReady()) ? [] : await Disk.all(dependencies);
+    const disksNow = () => Disk.all(dependencies, spill.fileBytes);
+    const disks = archive || !(await dependencies.large.isReady()) ? [] : await disksNow();
     if (disks.length === 0) return {};
-    const rough = await this.costsOf(steps);
-    const first = await Forecast.of(disks, rough);
-    if (await first.isAmple()) return { room: await first.room() };
-    const sorted = await byPath(await this.withLinks(rough));
-    const bySizes = await Forecast.of(disks, sorted);
-    if (fits(await bySizes.room())) return await fitted(bySizes);
-    const costs = await this.refined(sorted);
-    const keeping = await Forecast.of(await Disk.all(dependencies), costs);
-    if (!makeRoom || fits(await keeping.room())) return await fitted(keeping);
+    const rough = this.inWindows(steps, (some) => this.costsOf(some));
+    const first = await Forecast.of(disks, spill, rough);
+    if (first.isAmple) return { room: first.room() };
+    using sorted = await byPath(spill, this.inWindows(rough, (some) => this.withLinks(some)));
+    const bySizes = await Forecast.of(disks, spill, sorted);
+    // Neither samples nor drops change the number of inodes.
+    if (fits(bySizes.room()) || bySizes.room().inodes) return await fitted(bySizes);
+    using costs = await spill.listOf(this.inWindows(sorted, (some) => this.refined(some)));
+    sorted[Symbol.dispose]();
+    const keeping = await Forecast.of(await disksNow(), spill, costs);
+    if (!makeRoom || fits(keeping.room())) return await fitted(keeping);
     const point = await pointOf(dependencies, job.request, job.createTimeMs);
-    const candidates = listed ?? (await new Candidates(dependencies, job, point, stop).among(costs, vanished));
-    const choice = new Choice(await Disk.all(dependencies), costs);
-    const drops = listed ?? (await choice.among(candidates)) ?? candidates;
-    const { room, batches } = await fitted(await choice.forecast(drops));
-    if (!fits(room)) return { room };
+    const candidates = listed ?? (await new Candidates(dependencies, job, point, spill, stop).among(costs, stepless));
+    const choice = await Choice.of(await disksNow(), spill, costs, candidates, stop);
+    costs[Symbol.dispose]();
+    const chosen = listed ? ALL : await choice.choose();
+    const { room, batches } = await fitted(await choice.forecast(chosen));
+    if (!batches) return { room };
     if (!dryRun) await this.readSourcesOfDeleted(batches);
-    return { room, batches, drops };
+    return { room, batches, drops: repeatable(() => choice.dropsOf(chosen)) };
+  }
+
+  private inWindows<Item>(items: Items<Item>, costsOf: (some: readonly Item[]) => Promise<Cost[]>): Items<Cost> {
+    const { stop } = this;
+    return repeatable(async function* () {
+      for await (const some of batchesOf(items, WINDOW)) {
+        stop.throwIfAborted();
+        yield* await costsOf(some);
+      }
+    });
   }
 
   private async costsOf(steps: readonly Step[]): Promise<Cost[]> {
@@ -97,28 +117,29 @@ export class Fitting {
   }
 
   /** A file is deleted ahead of its replacement only if that reads back. Throws for damage in the store. */
-  private async readSourcesOfDeleted(steps: readonly Step[]): Promise<void> {
+  private async readSourcesOfDeleted(steps: Items<Step>): Promise<void> {
     const { revisions, store } = this.dependencies;
-    const deleted = await setInSlices(steps, ({ path, serves }) => (serves === path ? [path] : []));
-    for (const { path, change, sourceRevision } of steps) {
-      if (!change?.operation || !deleted.has(path)) continue;
+    using deleted = await this.spill.setOf(steps, ({ path, serves }) => (serves === path ? [path] : []));
+    for await (const { path, change, sourceRevision } of steps) {
+      if (!change?.operation || !(await deleted.has(path))) continue;
       const { content } = await revisions.find(change.from ?? path, sourceRevision);
       for await (const _ of content ? store.read(content) : []) this.stop.throwIfAborted();
     }
   }
 }
 
-const fitted = async (forecast: Forecast) => ({ room: await forecast.room(), batches: await forecast.batches() });
+async function fitted(forecast: Forecast): Promise<Fitted> {
+  const room = forecast.room();
+  return fits(room) ? { room, batches: await forecast.batches() } : { room };
+}
 
 /** Sorts the new entries of each phase, so that a directory comes right before its files. */
-async function byPath(costs: readonly Cost[]): Promise<Cost[]> {
-  const phases: Cost[][] = [];
-  for (let from = 0, to = 0; from < costs.length; from = to) {
-    const phase = phaseOf(costs[from]!.step);
-    while (to < costs.length && phaseOf(costs[to]!.step) === phase) to++;
-    const own = costs.slice(from, to);
-    const compare = (one: Cost, other: Cost) => byText(one.step.path, other.step.path);
-    phases.push(phase?.endsWith("make") ? await sortedInSlices(own, compare) : own);
+async function byPath(spill: Spill, costs: Items<Cost>): Promise<SpillList<Cost>> {
+  const sorted = spill.list<Cost>();
+  for await (const [phase, all] of runsOf(costs, ({ step }) => phaseOf(step))) {
+    const order = orderIn(phase);
+    using own = await spill.listOf(all, order && ((one, other) => order(one.step, other.step)));
+    await sorted.pushAll(own);
   }
-  return phases.flat();
+  return sorted;
 }

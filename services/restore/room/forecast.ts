@@ -1,4 +1,9 @@
 import { OVERHEAD } from "../../history/compaction/step-size.js";
+import { freeInodesOf, INODES } from "./inodes.js";
+import { type Meter, Usage } from "./usage.js";
+import { ranked } from "./order.js";
+import { type Spill } from "../../volume/spill/spill.js";
+import { type Items } from "../../model/sequences.js";
 import { forEachInSlices } from "../../model/event-loop.js";
 import { isFileState, type Step } from "../step.js";
 import { BULK, phaseOf, USUAL } from "../transactions.js";
@@ -13,100 +18,93 @@ const BATCH_SHARE = 1 / 64;
 const BATCH_BYTES_MIN = 8 * MIB;
 /** For the manifest, the workplace of a transaction and the file system's own records. */
 const FIXED_BYTES = MIB / 2;
+/** The same two in inodes. */
+const BATCH_INODES_MIN = 64;
+const FIXED_INODES = 16;
 
 const batchBytesOf = ({ room }: Disk): number => Math.min(BULK.bytes, BATCH_SHARE * room.sizeBytes);
 
-/** Within a phase: first what needs no space, then what takes none for good. Directories keep their order. */
-function rankOf({ step, written, freed, kept, erased }: Cost): 0 | 1 | 2 {
-  if (!phaseOf(step) || !isFileState(step.seen)) return 2;
-  if (written + kept === 0) return 0;
-  return written === 0 || written + kept <= freed + erased ? 1 : 2;
-}
-
-/** Follows the free space through a plan, in the order that needs the least. Changes nothing. */
+/** Follows the free space through a plan, in the order that needs the least. It keeps only sums, and changes nothing. */
 export class Forecast {
+  private readonly bytes: ReadonlyMap<Disk, Usage>;
+  private readonly inodes = new Usage(INODES);
+  private readonly freeInodes: number;
+  private readonly sums = { allBytes: 0, keptBytes: 0, keptBytesMax: 0 };
+
   private constructor(
     private readonly disks: readonly Disk[],
-    /** Steps that may share a transaction. */
-    private readonly runs: readonly (readonly Cost[])[],
+    private readonly spill: Spill,
+    private readonly costs: Items<Cost>,
     private readonly erasedBytes: number,
-  ) {}
+  ) {
+    this.bytes = new Map(disks.map((disk) => [disk, new Usage(disk)]));
+    this.freeInodes = Math.min(...disks.flatMap(({ hasTree, room }) => (hasTree ? freeInodesOf(room) : [])));
+  }
 
   /** `erasedBytes` is the size of the dropped revisions that can go before the first step. */
-  static async of(disks: readonly Disk[], costs: readonly Cost[], erasedBytes = 0): Promise<Forecast> {
-    const phases: [Cost[], Cost[], Cost[]][] = [];
-    await forEachInSlices(costs, (cost, at) => {
-      if (at === 0 || phaseOf(cost.step) !== phaseOf(costs[at - 1]!.step)) phases.push([[], [], []]);
-      phases.at(-1)![rankOf(cost)].push(cost);
-    });
-    const runs = phases.flat();
-    const namesLeft = new Map<bigint, number>();
-    for (const run of runs)
-      await forEachInSlices(run, (cost, at) => {
-        if (!cost.linked || cost.freed === 0) return;
-        const left = (namesLeft.get(cost.linked.inode) ?? cost.linked.links) - 1;
-        namesLeft.set(cost.linked.inode, left);
-        if (left !== 0) run[at] = { ...cost, freed: 0 };
-      });
-    return new Forecast(disks, runs, erasedBytes);
+  static async of(disks: readonly Disk[], spill: Spill, costs: Items<Cost>, erasedBytes = 0): Promise<Forecast> {
+    const forecast = new Forecast(disks, spill, costs, erasedBytes);
+    const { sums } = forecast;
+    const usages = [...forecast.bytes.values(), forecast.inodes];
+    for await (const each of ranked(spill, costs)) {
+      for (const usage of usages) usage.add(each);
+      const { step, written, kept } = each.cost;
+      sums.allBytes += written + kept + recordBytesOf(step);
+      sums.keptBytes += kept;
+      sums.keptBytesMax = Math.max(sums.keptBytesMax, kept);
+    }
+    return forecast;
   }
 
   /** For the disk with the least to spare. `spareOf` says what has to stay free on a disk besides. */
-  async room(spareOf: (disk: Disk) => number = () => 0): Promise<RestoreRoom> {
-    const rooms: RestoreRoom[] = [];
-    for (const disk of this.disks) rooms.push(await this.roomOn(disk, spareOf(disk)));
+  room(spareOf: (disk: Disk) => number = () => 0): RestoreRoom {
     const leftOf = ({ freeBytes, neededBytes }: RestoreRoom) => freeBytes - neededBytes;
-    return rooms.reduce((least, each) => (leftOf(each) < leftOf(least) ? each : least));
+    const room = this.disks
+      .map((disk) => this.roomOn(disk, spareOf(disk)))
+      .reduce((least, each) => (leftOf(each) < leftOf(least) ? each : least));
+    const needed = Math.ceil(this.inodes.peak + Math.min(this.inodes.total, BATCH_INODES_MIN) + FIXED_INODES);
+    return needed > this.freeInodes ? { ...room, inodes: { needed, free: this.freeInodes } } : room;
   }
 
   /** Whether all fits in any order, with each content stored twice and nothing freed. */
-  async isAmple(): Promise<boolean> {
-    let totalBytes = FIXED_BYTES;
-    await this.each(({ step, written, kept }) => {
-      totalBytes += 2 * (written + kept + recordBytesOf(step));
-    });
+  get isAmple(): boolean {
+    const totalBytes = FIXED_BYTES + 2 * this.sums.allBytes;
+    if (FIXED_INODES + BATCH_INODES_MIN + 2 * this.inodes.total > this.freeInodes) return false;
     return this.disks.every((disk) => totalBytes + disk.reserveGrowth(totalBytes) <= disk.room.freeBytes);
   }
 
   /** The steps in transactions, each of which takes at most half of what is free by then, or has one file. */
-  async batches(): Promise<Step[]> {
-    const steps: Step[] = [];
-    const states = this.disks.map((disk) => ({
-      disk,
-      freeBytes: disk.room.freeBytes - this.usedAtFirst(disk) - disk.reserveGrowth(batchBytesOf(disk)),
-      batchLeftBytes: 0,
-    }));
-    let group = 0;
-    await this.each((cost, at) => {
-      const isOver = states.some(({ disk, batchLeftBytes }) => disk.during(cost) > batchLeftBytes);
-      const begins = at === 0 || isOver || steps.length - group === USUAL.steps;
-      if (begins) group = steps.length;
+  async batches(): Promise<Items<Step>> {
+    const { spill } = this;
+    const steps = spill.list<Step>();
+    const stateOf = (meter: Meter, free: number, batchMax: number) => ({ meter, free, batchMax, batchLeft: 0 });
+    const states = this.disks.map((disk) => {
+      const freeBytes = disk.room.freeBytes - this.usedAtFirst(disk) - disk.reserveGrowth(batchBytesOf(disk));
+      return stateOf(disk, freeBytes, batchBytesOf(disk));
+    });
+    states.push(stateOf(INODES, this.freeInodes - FIXED_INODES, Number.POSITIVE_INFINITY));
+    using sorted = await spill.listOf(ranked(spill, this.costs), (one, other) => one.run - other.run);
+    let batch = { run: -1, group: 0 };
+    for await (const { run, cost } of sorted) {
+      const isOver = states.some(({ meter, batchLeft }) => meter.during(cost) > batchLeft);
+      const begins = run !== batch.run || isOver || steps.length - batch.group === USUAL.steps;
+      if (begins) batch = { run, group: steps.length };
       for (const state of states) {
-        if (begins) state.batchLeftBytes = Math.max(0, Math.min(batchBytesOf(state.disk), state.freeBytes / 2));
-        state.batchLeftBytes -= state.disk.during(cost);
-        state.freeBytes -= state.disk.after(cost);
+        if (begins) state.batchLeft = Math.max(0, Math.min(state.batchMax, state.free / 2));
+        state.batchLeft -= state.meter.during(cost);
+        state.free -= state.meter.after(cost);
       }
       const { step, written, kept } = cost;
-      steps.push(step.change ? { ...step, roomBytes: written + kept, ...(phaseOf(step) && { group }) } : step);
-    });
+      const { group } = batch;
+      await steps.push(step.change ? { ...step, roomBytes: written + kept, ...(phaseOf(step) && { group }) } : step);
+    }
     return steps;
   }
 
-  private async roomOn(disk: Disk, spareBytes: number): Promise<RestoreRoom> {
-    let usedBytes = this.usedAtFirst(disk);
-    let peakBytes = Number.NEGATIVE_INFINITY;
-    let writtenBytes = 0;
-    let keptBytes = 0;
-    let keptBytesMax = 0;
-    await this.each((cost) => {
-      const during = disk.during(cost);
-      // A deletion that keeps nothing works on a full volume (I20).
-      if (during > 0) peakBytes = Math.max(peakBytes, usedBytes + during);
-      usedBytes += disk.after(cost);
-      writtenBytes += during;
-      keptBytes += cost.kept;
-      keptBytesMax = Math.max(keptBytesMax, cost.kept);
-    });
+  private roomOn(disk: Disk, spareBytes: number): RestoreRoom {
+    const { peak, total: writtenBytes } = this.bytes.get(disk)!;
+    const { keptBytes, keptBytesMax } = this.sums;
+    const peakBytes = this.usedAtFirst(disk) + peak;
     const packBytes = OVERHEAD * Math.max(keptBytesMax, Math.min(keptBytes, batchBytesOf(disk)));
     const batchBytes = Math.min(writtenBytes, BATCH_BYTES_MIN, batchBytesOf(disk));
     const neededBytes = peakBytes + batchBytes + FIXED_BYTES + disk.reserveGrowth(packBytes) + spareBytes;
@@ -116,10 +114,5 @@ export class Forecast {
 
   private usedAtFirst({ hasHistory }: Disk): number {
     return hasHistory ? -this.erasedBytes : 0;
-  }
-
-  /** `at` is the index within the run. */
-  private async each(act: (cost: Cost, at: number) => void): Promise<void> {
-    for (const run of this.runs) await forEachInSlices(run, act);
   }
 }

@@ -1,9 +1,12 @@
 import { BATCH } from "../../model/batches.js";
-import { eachOf } from "../../model/each.js";
-import { keyOf } from "../../model/loan.js";
+import { byText } from "../../model/event-loop.js";
+import { STORED_DROPS_MAX } from "./candidates.js";
+import { type Spill, type SpillMap } from "../../volume/spill/spill.js";
+import { type Items, mapped } from "../../model/sequences.js";
+import { batchesOf, eachOf } from "../../model/each.js";
 import { gapAt } from "../../storage/journal/packed.js";
 import type { RestoreDependencies } from "../dependencies.js";
-import type { RestoreRecorder } from "../recorder.js";
+import { type RestoreRecorder, UNLOGGED_MAX } from "../recorder.js";
 import type { Drop, Step } from "../step.js";
 import type { Placed } from "../transactions.js";
 import { Disk } from "./disks.js";
@@ -13,42 +16,56 @@ const SPARE_BYTES = 1024 * 1024;
 /** The baton and the journal record of a step that runs by itself, until the next compaction. */
 const SINGLE_BYTES = 16 * 1024;
 
+/** It begins with the path, so that the drops of neighbouring steps are neighbours. */
+const keyOf = ({ path, revision }: Pick<Drop, "path" | "revision">): string => `${path}\0${revision}`;
+
 /** Frees space between the batches of a restore on a tight volume, and logs what `--make-room` has dropped. */
 export class Reclaiming {
-  /** The drops of the plan that the log lacks. */
-  private pending = new Map<string, Drop>();
+  /** The drops of the plan that the log lacks: of live files, and of revisions. */
+  private readonly live: SpillMap<string, Drop>;
+  private readonly stored: SpillMap<string, Drop>;
 
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly recorder: RestoreRecorder,
+    private readonly spill: Spill,
     private readonly stop: AbortSignal,
-  ) {}
+  ) {
+    this.live = spill.map();
+    this.stored = spill.map();
+  }
 
-  expect(drops: readonly Drop[] = []): void {
-    this.pending = new Map(drops.map((drop) => [keyOf(drop), drop]));
+  async expect(drops: Items<Drop>): Promise<void> {
+    // A dry run logs them in the order of the plan, so their number says which are left.
+    if (this.recorder.job.request.dryRun) return;
+    using sorted = await this.spill.listOf(drops, (one, other) => byText(one.path, other.path));
+    for await (const drop of sorted) await this.pendingOf(drop).set(keyOf(drop), drop);
   }
 
   /** For what an earlier runner has logged. */
-  skip(drops: readonly Drop[] = []): void {
-    for (const drop of drops) this.pending.delete(keyOf(drop));
+  async skip(drops: readonly Drop[] = []): Promise<void> {
+    for (const drop of drops) await this.pendingOf(drop).delete(keyOf(drop));
   }
 
-  /** Call this for each step that has ended. */
-  noteDiscarded({ path, discards, action }: Step): void {
-    const drop = discards && this.pending.get(keyOf({ path, revision: 0 }));
-    if (drop && (action === "RESTORED" || action === "DELETED")) this.note(drop);
+  /** Call this for each step with `discards` that has ended. */
+  async noteDiscarded({ path, action }: Step): Promise<void> {
+    if (action === "RESTORED" || action === "DELETED") await this.note({ path, revision: 0 });
   }
 
   /** Logs the revisions that are gone, also those whose runner was killed before it could. */
   async noteErased(): Promise<void> {
-    await eachOf(this.stored, BATCH, async (drop) => {
-      if (gapAt(await this.dependencies.heads.gapsOf(drop.path), drop.revision)) this.note(drop);
-    });
+    for await (const part of this.storedParts()) await this.noteErasedOf(part);
   }
 
   /** For a dry run. */
-  noteAll(): void {
-    for (const drop of this.pending.values()) this.note(drop);
+  async noteAll(drops: Items<Drop>): Promise<void> {
+    const { recorder } = this;
+    await recorder.flushDrops();
+    let logged = recorder.progress.contentsDropped ?? 0;
+    for await (const drop of drops) {
+      if (logged-- <= 0) recorder.addDrop(drop);
+      await recorder.flushDrops(UNLOGGED_MAX);
+    }
   }
 
   /**
@@ -75,10 +92,10 @@ export class Reclaiming {
   async erase(): Promise<void> {
     const { history, rights } = this.dependencies;
     const { job } = this.recorder;
-    const { stored } = this;
-    if (stored.length === 0) return;
-    rights.demand(job, "administer", "");
-    await history.dropping(job.id, this.stop, (drops) => drops.erase(stored)).finally(() => this.noteErased());
+    for await (const part of this.storedParts()) {
+      rights.demand(job, "administer", "");
+      await history.dropping(job.id, this.stop, (drops) => drops.erase(part)).finally(() => this.noteErasedOf(part));
+    }
   }
 
   /** Returns what is free afterwards. */
@@ -99,12 +116,24 @@ export class Reclaiming {
     return await freeBytes();
   }
 
-  private get stored(): Drop[] {
-    return [...this.pending.values()].filter(({ revision }) => revision > 0);
+  private storedParts(): AsyncIterable<Drop[]> {
+    const drops = mapped(this.stored, ([, drop]) => drop);
+    return batchesOf(drops, STORED_DROPS_MAX);
   }
 
-  private note(drop: Drop): void {
-    this.pending.delete(keyOf(drop));
-    this.recorder.addDrop(drop);
+  private async noteErasedOf(part: readonly Drop[]): Promise<void> {
+    await eachOf(part, BATCH, async (drop) => {
+      if (gapAt(await this.dependencies.heads.gapsOf(drop.path), drop.revision)) await this.note(drop);
+    });
+    await this.recorder.flushDrops(UNLOGGED_MAX);
+  }
+
+  private pendingOf({ revision }: Pick<Drop, "revision">): SpillMap<string, Drop> {
+    return revision === 0 ? this.live : this.stored;
+  }
+
+  private async note(which: Pick<Drop, "path" | "revision">): Promise<void> {
+    const drop = await this.pendingOf(which).delete(keyOf(which));
+    if (drop) this.recorder.addDrop(drop);
   }
 }

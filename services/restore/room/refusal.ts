@@ -12,9 +12,11 @@ export interface RestoreRoom {
   readonly keptBytes: number;
   /** That disk holds only the history. */
   readonly isHistoryRoot?: true;
+  /** Set if the disk of the tree has too few inodes. */
+  readonly inodes?: { readonly needed: number; readonly free: number };
 }
 
-export const fits = ({ neededBytes, freeBytes }: RestoreRoom): boolean => neededBytes <= freeBytes;
+export const fits = ({ neededBytes, freeBytes, inodes }: RestoreRoom): boolean => neededBytes <= freeBytes && !inodes;
 
 /** The refusal of a job that does not fit. Without `room`, the volume is too full even for its plan. */
 export function noRoomFor(
@@ -22,6 +24,11 @@ export function noRoomFor(
   room?: RestoreRoom,
   cause?: unknown,
 ): VolumeFullError {
+  if (room?.inodes) {
+    const { needed, free } = room.inodes;
+    const what = `The job needs ${needed} free inodes, and the volume has ${free}.`;
+    return new VolumeFullError(undefined, what, {}, `free ${needed - free} inodes and try again`);
+  }
   const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
   const dropping = ", or restore with --make-room, which drops what other programs wrote after the point";
   const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};

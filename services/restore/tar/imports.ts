@@ -1,4 +1,5 @@
 import type { History } from "../../history/history.js";
+import { Spill } from "../../volume/spill/spill.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
@@ -42,9 +43,10 @@ export class Imports implements Archives {
     const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
     try {
       await using spool = new Spool(await volume.create(volume.control(name)));
-      const reception = new Reception(request, spool, this.limits.uploadBytesMax);
+      await using spill = new Spill(volume, request.onSize);
+      const reception = new Reception(request, spool, this.limits.uploadBytesMax, spill);
       await reception.receive(chunks, signal);
-      await admitNames(this.parts.history, reception.paths, signal);
+      await admitNames(this.parts.history, [reception.newName], signal);
       for (const directory of [DIRECTORY, ""]) await volume.syncDirectory(volume.control(directory));
       return { name, warnings: reception.warnings.sentences };
     } catch (error) {

@@ -1,7 +1,8 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
+import { type Spill, type SpillMap } from "../../volume/spill/spill.js";
 import { inSlices } from "../../model/event-loop.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
-import { ancestorsOf, type FilePath, problemOfPath } from "../../model/path.js";
+import { ancestorsOf, type FilePath, needsExactTrees, problemOfPath } from "../../model/path.js";
 import { Warnings } from "../../model/warnings.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
 import { decompressed } from "./compression.js";
@@ -12,17 +13,15 @@ import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
 
 /** Linux allows 255 bytes, with "user." in front. */
 const XATTR_NAME_BYTES_MAX = 250;
-/** All paths of an archive are in memory at once. */
+/** It bounds what the plan of one archive takes on the volume. */
 const PATH_LENGTHS_MAX = 256 * 1024 * 1024;
-/** So many characters take about the memory of one more entry. */
-const CHARACTERS_IN_ENTRY = 200;
 
 export interface ImportRequest {
   readonly path: FilePath | "";
   readonly stripComponents: number;
   readonly allowIncomplete: boolean;
-  /** Hears how many entries are in memory, and throws if they are too many. */
-  readonly onSize?: (count: number) => void;
+  /** Hears how many bytes are in memory, and throws if they are too many. */
+  readonly onSize?: (bytes: number) => void;
 }
 
 interface Taken {
@@ -33,15 +32,20 @@ interface Taken {
 /** Checks one archive as it arrives, and keeps its entries in a spool. */
 export class Reception {
   readonly warnings = new Warnings();
+  /** One of the paths to write that version 0.3.0 does not take, if there is any. */
+  newName: FilePath | undefined;
   /** Of several entries with one path the last counts, as `tar --append` means it. */
-  private readonly taken = new Map<string, Taken>();
+  private readonly taken: SpillMap<string, Taken>;
   private unpackedBytes = 0;
 
   constructor(
     private readonly request: ImportRequest,
     private readonly spool: Spool,
     private readonly bytesMax: number,
-  ) {}
+    spill: Spill,
+  ) {
+    this.taken = spill.map();
+  }
 
   async receive(chunks: AsyncIterator<Uint8Array>, signal: AbortSignal): Promise<void> {
     const { taken } = this;
@@ -54,24 +58,24 @@ export class Reception {
           field: "chunk",
           limit: `${ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
         });
-      this.request.onSize?.(entries + pathLengths / CHARACTERS_IN_ENTRY);
       const problem = await this.take(entry, signal);
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
     }
-    for await (const path of inSlices(taken.keys()))
-      for (const parent of ancestorsOf(path))
-        if (hasContent(taken.get(parent)?.type))
+    const positions: number[] = [];
+    for await (const [path, { at }] of taken) {
+      positions.push(at);
+      for (const parent of ancestorsOf(path)) {
+        const type = (await taken.get(parent))?.type;
+        if (type === "directory") break;
+        if (hasContent(type))
           throw new ArchiveInvalidError(
-            `has ${quoted(parent)} as a ${taken.get(parent)?.type === "file" ? "file" : "link"}, and ${quoted(path)} in it`,
+            `has ${quoted(parent)} as a ${type === "file" ? "file" : "link"}, and ${quoted(path)} in it`,
           );
+      }
+    }
     if (taken.size === 0)
       throw new ArchiveInvalidError("has no file or directory to import", "check the archive, and strip_components");
-    await this.spool.finish(Array.from(taken.values(), ({ at }) => at));
-  }
-
-  /** The paths that the import will write. */
-  get paths(): Iterable<string> {
-    return this.taken.keys();
+    await this.spool.finish(positions);
   }
 
   /** A few compressed bytes may stand for very many. */
@@ -106,7 +110,8 @@ export class Reception {
     if (!spooled) return `is a hard link to ${quoted(entry.linkPath)}, which is not imported`;
     if (entry.hasOtherRights)
       this.warnings.add(`the ACL or the capabilities of ${quoted(entry.path)} are not imported`);
-    taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type });
+    if (needsExactTrees(target)) this.newName = target;
+    await taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type });
     return undefined;
   }
 
@@ -142,7 +147,7 @@ export class Reception {
 
   /** A hard link shares the content of its file in the spool, by which the job knows it. */
   private async linked({ linkPath }: ReadEntry): Promise<Spooled | undefined> {
-    const first = this.taken.get(this.placeOf(linkPath) ?? "");
+    const first = await this.taken.get(this.placeOf(linkPath) ?? "");
     if (!first || first.type === "directory") return undefined;
     const spooled = await this.spool.entryAt(first.at);
     this.count(spooled.sizeBytes + JSON.stringify(spooled.xattrs).length);

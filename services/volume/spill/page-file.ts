@@ -4,7 +4,7 @@ import { ulid } from "ulid";
 import { isRefusal } from "../../errors/errno.js";
 import { historyOf, inHistory } from "../history-root.js";
 import { isFull } from "../spending.js";
-import { codeOf, type Handle, type Volume } from "../volume.js";
+import { codeOf, type Handle, unless, type Volume } from "../volume.js";
 import { SPILL_LIMITS } from "./limits.js";
 
 const MIB = 1024 * 1024;
@@ -90,7 +90,8 @@ export class PageFile implements AsyncDisposable {
     const { volume } = this;
     const name = volume.control(inHistory(volume, `fenced/${ulid()}.spill`));
     this.handle = await volume.create(name);
-    await volume.unlink(name);
+    // A sweep removes the name that a kill leaves here, and may come first.
+    await unless(["ENOENT"], volume.unlink(name));
     return this.handle;
   }
 }

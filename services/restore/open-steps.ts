@@ -1,0 +1,45 @@
+import type { Items } from "../model/sequences.js";
+import type { Step } from "./step.js";
+import { BULK, type Placed } from "./transactions.js";
+import { waveOf } from "./waves.js";
+
+const WORD_BITS = 30;
+
+const groupOf = (step: Step) => (step.group === undefined ? waveOf(step) : `transaction ${step.group}`);
+
+/** The steps of a plan that are not done, in its order. It keeps one bit for each step, and reads the plan again. */
+export class OpenSteps implements AsyncIterable<Placed> {
+  private readonly done: number[] = [];
+
+  constructor(private readonly steps: Items<Step>) {}
+
+  has(place: number): boolean {
+    return ((this.done[Math.floor(place / WORD_BITS)] ?? 0) & (1 << (place % WORD_BITS))) === 0;
+  }
+
+  delete(place: number): void {
+    const word = Math.floor(place / WORD_BITS);
+    this.done[word] = (this.done[word] ?? 0) | (1 << (place % WORD_BITS));
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Placed> {
+    let place = -1;
+    for await (const step of this.steps) if (this.has(++place)) yield [place, step];
+  }
+
+  async first(count: number): Promise<Placed[]> {
+    const found: Placed[] = [];
+    for await (const each of this) if (found.push(each) === count) break;
+    return found;
+  }
+
+  /** Each transaction whole, and the steps that run by themselves by waves, in parts of at most the same size. */
+  async *groups(): AsyncGenerator<Placed[]> {
+    const group: Placed[] = [];
+    for await (const each of this) {
+      if (group[0] && (group.length === BULK.steps || groupOf(group[0][1]) !== groupOf(each[1]))) yield group.splice(0);
+      group.push(each);
+    }
+    if (group.length > 0) yield group;
+  }
+}

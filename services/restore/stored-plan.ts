@@ -1,0 +1,79 @@
+import { ulid } from "ulid";
+import type { JobFiles } from "../jobs/job-files.js";
+import { inSlices } from "../model/event-loop.js";
+import { repeatable } from "../model/sequences.js";
+import { weightOf } from "../volume/spill/weight.js";
+import type { JobStatus } from "./job.js";
+import type { DirectoryState, Drop, RestorePlan, Step } from "./step.js";
+
+/** The most in one file of a plan, so that reading it takes little memory and does not hold up other calls. */
+export const PLAN_PAGE = { entries: 5_000, bytes: 4 * 1024 * 1024 };
+
+const FIELDS = ["drops", "steps", "before", "after"] as const;
+type Field = (typeof FIELDS)[number];
+/** Versions up to 0.4.0 write no `drops`. */
+type Page = Partial<Record<Field, unknown[]>>;
+
+const emptyPage = (): Required<Page> => ({ steps: [], before: [], after: [], drops: [] });
+
+/**
+ * A plan on the volume, of which one page at a time is in memory. Each of its lists is the concatenation of that field
+ * of all pages, however the writer has spread it. So every version reads the plans of every other.
+ */
+export class StoredPlan implements RestorePlan {
+  readonly steps = repeatable(() => this.read<Step>("steps"));
+  readonly before = repeatable(() => this.read<DirectoryState>("before"));
+  readonly after = repeatable(() => this.read<DirectoryState>("after"));
+  readonly drops = repeatable(() => this.read<Drop>("drops"));
+  /** The fields that have entries, for each page that was written or read. */
+  private readonly fields: Field[][] = [];
+
+  constructor(
+    private readonly files: JobFiles,
+    private readonly id: string,
+    /** The default is an empty plan. */
+    public location: NonNullable<JobStatus["plan"]> = { name: `plan.${ulid()}`, pages: 0 },
+  ) {}
+
+  static async write(files: JobFiles, id: string, plan: RestorePlan, stop: AbortSignal): Promise<StoredPlan> {
+    const stored = new StoredPlan(files, id);
+    const { name } = stored.location;
+    try {
+      for await (const page of pagesOf(plan)) {
+        stop.throwIfAborted();
+        await files.write(`jobs/${id}`, `${name}.${stored.fields.push(fieldsIn(page)) - 1}`, page);
+      }
+    } catch (error) {
+      // A full volume needs the room, also for the entry that ends the job.
+      for (const page of stored.fields.keys()) await files.remove(`jobs/${id}/${name}.${page}`);
+      throw error;
+    }
+    stored.location = { name, pages: stored.fields.length };
+    return stored;
+  }
+
+  private async *read<Entry>(field: Field): AsyncGenerator<Entry> {
+    const { name, pages } = this.location;
+    for (let number = 0; number < pages; number++) {
+      if (this.fields[number]?.includes(field) === false) continue;
+      const page = await this.files.read<Page>(`jobs/${this.id}/${name}.${number}`);
+      this.fields[number] = fieldsIn(page);
+      yield* inSlices((page[field] ?? []) as Entry[]);
+    }
+  }
+}
+
+const fieldsIn = (page: Page): Field[] => FIELDS.filter((field) => page[field]?.length);
+
+async function* pagesOf(plan: RestorePlan): AsyncGenerator<Page> {
+  let open = { page: emptyPage(), entries: 0, bytes: 0 };
+  for (const field of FIELDS)
+    for await (const entry of plan[field] ?? []) {
+      open.page[field].push(entry);
+      open.bytes += weightOf(entry);
+      if (++open.entries < PLAN_PAGE.entries && open.bytes < PLAN_PAGE.bytes) continue;
+      yield open.page;
+      open = { page: emptyPage(), entries: 0, bytes: 0 };
+    }
+  if (open.entries > 0) yield open.page;
+}
