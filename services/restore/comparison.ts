@@ -115,7 +115,9 @@ export class Comparison {
   /** Whether the live file has got a name since the point that was another file then, or none. */
   private async isJoined({ source, knowsHardLinks }: Selected, live: FileInfo | undefined): Promise<boolean> {
     if (!live?.hardLinkId || this.job.request.overwrite !== "always") return false;
-    return source?.hardLinkId ? !(await this.hardLinks.claim(live.hardLinkId, source.hardLinkId)) : knowsHardLinks === true;
+    return source?.hardLinkId
+      ? !(await this.hardLinks.claim(live.hardLinkId, source.hardLinkId))
+      : knowsHardLinks === true;
   }
 
   /** A directory that is there gets back the rights that its own history has. A copy or an import leaves it alone. */

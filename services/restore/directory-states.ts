@@ -1,11 +1,11 @@
 import { hash } from "node:crypto";
-import { type Spill, type SpillSet } from "../volume/spill/spill.js";
-import { type Items } from "../model/sequences.js";
-import { BATCH, collected, inBatches } from "../model/batches.js";
+import { BATCH, inBatches } from "../model/batches.js";
 import { batchesOf, eachOf } from "../model/each.js";
-import { byText, setInSlices, sortedInSlices } from "../model/event-loop.js";
+import { byText, sortedInSlices } from "../model/event-loop.js";
 import { type FilePath, parentOf } from "../model/path.js";
+import type { Items } from "../model/sequences.js";
 import type { FoundDirectories } from "../past/found-directories.js";
+import type { Spill, SpillSet } from "../volume/spill/spill.js";
 import { ignoreNotPlain, succeeded, unless } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreProgress } from "./job.js";

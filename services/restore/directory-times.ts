@@ -1,9 +1,8 @@
-import { collected, inBatches } from "../model/batches.js";
-import { type Spill, type SpillMap } from "../volume/spill/spill.js";
-import { flattened, type Items } from "../model/sequences.js";
-import { forEachInSlices, setInSlices } from "../model/event-loop.js";
+import { inBatches } from "../model/batches.js";
 import { ancestorsOf, type FilePath, isWithin } from "../model/path.js";
+import { flattened, type Items } from "../model/sequences.js";
 import type { FoundDirectories } from "../past/found-directories.js";
+import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
 import type { Job } from "./job.js";
@@ -29,7 +28,8 @@ export async function timesAfter(
   using leftOut = spill.set<FilePath>();
   for await (const step of steps) {
     for (const each of directoriesOf(step) as FilePath[])
-      if (each && (await touched.add(each))) for (const directory of [each, ...ancestorsOf(each)]) await paths.add(directory);
+      if (each && (await touched.add(each)))
+        for (const directory of [each, ...ancestorsOf(each)]) await paths.add(directory);
     const { action, serves } = step;
     if ((action === "DELETED" && !serves) || action === "LEFT" || action === "FAILED") await leftOut.add(step.path);
   }
@@ -42,7 +42,8 @@ export async function timesAfter(
       overwrite === "always" && isWithin(directory, target ?? path) && rights.allows(job, action, directory);
     if (isThere && !mayChange()) return undefined;
     const mtimeNs = (await times.get(directory)) ?? (await timeOf?.(directory));
-    if (mtimeNs === undefined || (isThere && live.mtimeNs === mtimeNs && !(await touched.has(directory)))) return undefined;
+    if (mtimeNs === undefined || (isThere && live.mtimeNs === mtimeNs && !(await touched.has(directory))))
+      return undefined;
     return { path: directory, mtimeNs: String(mtimeNs) };
   };
   return await spill.listOf(flattened(inBatches(paths.keys(), stateOf)));

@@ -1,9 +1,9 @@
 import { byText, yieldIfDue } from "../model/event-loop.js";
-import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
-import { type Items, mapped } from "../model/sequences.js";
 import { inodeOfHardLink, storedHardLinkId } from "../model/hard-link.js";
 import type { FilePath } from "../model/path.js";
+import { type Items, mapped } from "../model/sequences.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
+import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Job } from "./job.js";
 import type { Step, StepChange } from "./step.js";
@@ -44,7 +44,9 @@ export class HardLinks {
   }
 
   async add(id: string, name: Name): Promise<void> {
-    await (name.liveId === undefined ? this.changing.set(name.path, { ...name, id }) : this.names.push({ ...name, id }));
+    await (name.liveId === undefined
+      ? this.changing.set(name.path, { ...name, id })
+      : this.names.push({ ...name, id }));
   }
 
   /** For an undo, which meets only the paths that have changed: adds the names in its tree that have stayed as they were. */

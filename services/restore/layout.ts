@@ -1,12 +1,12 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
-import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
-import { type Items } from "../model/sequences.js";
 import { BATCH } from "../model/batches.js";
 import { batchesOf, eachOf } from "../model/each.js";
-import { forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
+import { forEachInSlices, yieldIfDue } from "../model/event-loop.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
+import type { Items } from "../model/sequences.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { isLeftOut } from "../read/query/listing.js";
+import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Intents } from "./intents.js";
 import { blank, failed, isFileState, left, type Step, type StepChange } from "./step.js";
@@ -78,7 +78,8 @@ export class TreeLayout {
     this.parents.clear();
     const over = new Set<FilePath>();
     await forEachInSlices(wanted, ({ path, change, seen }) => {
-      if (change && seen === "" && !over.has(parentOf(path) as FilePath)) for (const at of ancestorsOf(path)) over.add(at);
+      if (change && seen === "" && !over.has(parentOf(path) as FilePath))
+        for (const at of ancestorsOf(path)) over.add(at);
     });
     // A directory with a step of its own has its rights there. If that step fails, `withParents` asks for them.
     await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));

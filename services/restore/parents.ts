@@ -1,9 +1,8 @@
-import { filterInSlices, setInSlices } from "../model/event-loop.js";
-import { type Spill, type SpillSet } from "../volume/spill/spill.js";
-import { type Items, mapped } from "../model/sequences.js";
 import type { FilePath } from "../model/path.js";
+import { type Items, mapped } from "../model/sequences.js";
 import type { SourceRevision } from "../past/held.js";
 import type { PastTree } from "../past/past-tree.js";
+import type { Spill, SpillSet } from "../volume/spill/spill.js";
 import type { RestoreRequest } from "./request.js";
 import { blank, type Step } from "./step.js";
 
@@ -44,7 +43,8 @@ export class Parents {
   /** An item for each directory whose history was asked for in vain, unless one of `steps` reports it already. */
   async leftBeside(steps: Items<Step>): Promise<Items<Step>> {
     if (this.unread.size === 0) return [];
-    for await (const { path, action } of steps) if (action === "FAILED" || action === "LEFT") await this.unread.delete(path);
+    for await (const { path, action } of steps)
+      if (action === "FAILED" || action === "LEFT") await this.unread.delete(path);
     return mapped(this.unread, ([path]): Step => ({ ...blank, path, type: "directory", action: "LEFT", note: UNREAD }));
   }
 }

@@ -1,14 +1,15 @@
-import { BATCH, collected, mapBatches } from "../model/batches.js";
-import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
-import { chained, flattened, type Items, mapped, repeatable } from "../model/sequences.js";
+import { BATCH, mapBatches } from "../model/batches.js";
 import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
+import { chained, flattened, type Items, mapped, repeatable } from "../model/sequences.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { noteOn } from "../past/lacking.js";
 import { PastTree } from "../past/past-tree.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
+import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import { pointOf } from "./admission.js";
 import { Comparison } from "./comparison.js";
+import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { DatabaseLogs } from "./database-logs.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf, statesBefore } from "./directory-states.js";
@@ -27,7 +28,6 @@ import { Selection } from "./selection.js";
 import type { RestorePlan, Step } from "./step.js";
 import { withTransactions } from "./transactions.js";
 import { Undo } from "./undo.js";
-import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
 
 type Outline = Omit<RestorePlan, "before">;
 

@@ -1,9 +1,9 @@
 /** The last steps in the restore of a deployed path. They lie outside the job's tree, and so outside its lease. */
 import { hash } from "node:crypto";
-import { chained, type Items, mapped } from "../model/sequences.js";
 import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { releaseNote, releaseTarget } from "../model/release.js";
+import { chained, type Items, mapped } from "../model/sequences.js";
 import { bytesOfSpelling } from "../model/spelling.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
@@ -25,8 +25,7 @@ export async function switchSteps(
     return { ...blank, path, type, action: "RESTORED", seen, round, change: { kind: "RESTORE", switchText } };
   };
   const switching = stepOf(link, "symlink", liveLink?.link ? stateOf(liveLink) : "", releaseTarget(link, release), 2);
-  if (!(await isWhole(steps)))
-    return [left(switching, INCOMPLETE)];
+  if (!(await isWhole(steps))) return [left(switching, INCOMPLETE)];
   const noted = { ...switching, note: `It switches to release ${release}.` };
   return liveNote ? [noted] : [stepOf(note, "file", "", releaseNote(), 1), noted];
 }

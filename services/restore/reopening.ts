@@ -1,11 +1,10 @@
 import { hash } from "node:crypto";
-import { type Spill, type SpillMap } from "../volume/spill/spill.js";
-import { type Items, mapped } from "../model/sequences.js";
 import { BATCH } from "../model/batches.js";
 import { batchesOf, eachOf } from "../model/each.js";
-import { mapInSlices } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
+import { type Items, mapped } from "../model/sequences.js";
 import { hasCapability } from "../volume/capabilities.js";
+import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import { volumeUser } from "../volume/user.js";
 import type { Restoring } from "./restoring.js";
 import { itemOf, left, type Step } from "./step.js";
@@ -51,10 +50,14 @@ export class Reopening {
   /** Carries out those of `steps` that open a directory. False if there was none that it had not tried. */
   async run(steps: Items<Step>): Promise<boolean> {
     using closed = this.spill.list<Step>();
-    for await (const step of steps) if (step.change?.reopens && !(await this.results.has(step.path))) await closed.push(step);
+    for await (const step of steps)
+      if (step.change?.reopens && !(await this.results.has(step.path))) await closed.push(step);
     const open = async (step: Step) => {
       const place = PLACE_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
-      await this.results.set(step.path, await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal));
+      await this.results.set(
+        step.path,
+        await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal),
+      );
     };
     for await (const batch of batchesOf(closed, BATCH)) await eachOf(batch, BATCH, open);
     return closed.length > 0;

@@ -1,5 +1,3 @@
-import { ulid } from "ulid";
-import { StoredPlan } from "./stored-plan.js";
 import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import { isFull, orFromReserve } from "../volume/spending.js";
@@ -7,7 +5,8 @@ import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { noRoomFor } from "./room/refusal.js";
-import type { Drop, RestoreItem, RestorePlan, Step } from "./step.js";
+import type { Drop, RestoreItem, RestorePlan } from "./step.js";
+import { StoredPlan } from "./stored-plan.js";
 
 /** A job that makes room has to run on a full volume (I20). Any other would only use up the reserve. */
 const withReserve = <T>({ request }: Job, write: () => Promise<T>): Promise<T> =>

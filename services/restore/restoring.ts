@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Spill, type SpillMap } from "../volume/spill/spill.js";
 import { SafeOperationError } from "../errors/index.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import { BATCH } from "../model/batches.js";
@@ -10,6 +9,7 @@ import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
 import { etagOf, outsideEtagOf } from "../storage/protocol/heads.js";
+import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { Submission } from "../write/pipeline/submit.js";
 import { withLosses } from "./attribute-losses.js";
 import type { RestoreDependencies } from "./dependencies.js";

@@ -1,25 +1,25 @@
 import { drawFor } from "../access/call-memory.js";
-import { unlessFull } from "../volume/spending.js";
-import { noRoomFor } from "./room/refusal.js";
-import { repeatable } from "../model/sequences.js";
-import { weightOf } from "../volume/spill/weight.js";
-import { OpenSteps } from "./open-steps.js";
-import { Spill } from "../volume/spill/spill.js";
-import { type Holding, permitOf } from "../access/shares.js";
+import { permitOf } from "../access/shares.js";
 import { LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { JobDamagedError } from "../jobs/job-files.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
 import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
+import { memory } from "../memory/budget.js";
 import { BATCH } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
-import { filterInSlices, forEachInSlices, groupInSlices, inSlices } from "../model/event-loop.js";
+import { filterInSlices, groupInSlices, inSlices } from "../model/event-loop.js";
 import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
+import { repeatable } from "../model/sequences.js";
 import { tracedStage } from "../monitoring/telemetry/stage-span.js";
+import { unlessFull } from "../volume/spending.js";
+import { Spill } from "../volume/spill/spill.js";
+import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
+import { OpenSteps } from "./open-steps.js";
 import { Planner } from "./plan.js";
 import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
 import { withheldSwitch } from "./release-switch.js";
@@ -27,6 +27,7 @@ import { Reopening } from "./reopening.js";
 import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
 import { Reclaiming } from "./room/reclaiming.js";
+import { noRoomFor } from "./room/refusal.js";
 import type { RestorePlan, Step } from "./step.js";
 import { revisionsBy, Transacting } from "./transacting.js";
 import { BULK, type Placed, USUAL } from "./transactions.js";
@@ -55,7 +56,8 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private openWork = 0;
   /** For what the run itself collects. The planner has its own, which is gone before the first change. */
   private readonly spill: Spill;
-  private spillMemory: Holding | undefined;
+  /** Only planning is refused for lack of memory. A job under way holds little, and goes on. */
+  private readonly spillMemory = memory.draw("plans", 0);
 
   constructor(
     private readonly dependencies: RestoreDependencies,
@@ -66,20 +68,14 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     private readonly share: () => number,
   ) {
     super(dependencies, new RestoreRecorder(dependencies.jobs, job, status), draining);
-    this.spill = new Spill(dependencies.volume, (bytes) => {
-      this.spillMemory ??= this.draw();
-      this.spillMemory.resize(bytes);
-    });
+    this.spill = new Spill(dependencies.volume, this.spillMemory.resize);
     this.reclaiming = new Reclaiming(dependencies, this.recorder, this.spill, this.stop);
   }
 
   override async run(): Promise<void> {
+    using _drawn = this.spillMemory;
     await using _spill = this.spill;
-    await super.run().finally(() => this.spillMemory?.[Symbol.dispose]());
-  }
-
-  private draw(bytes = 0): Holding {
-    return drawFor(permitOf(this.job.request), "plans", bytes);
+    await super.run();
   }
 
   protected async attempt() {
@@ -162,7 +158,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
   private async makePlan(restoring: Restoring): Promise<RestorePlan> {
     const { dependencies, job, stop } = this;
     const { progress } = this.recorder;
-    using drawn = this.draw();
+    using drawn = drawFor(permitOf(job.request), "plans");
     await using spill = new Spill(dependencies.volume, drawn.resize);
     const planner = new Planner(dependencies, job, spill, stop, (examined) => {
       progress.filesExamined = Math.max(progress.filesExamined, examined);
@@ -191,6 +187,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const { work, ...totals } = sums;
     const done = { filesDone: files, filesSkipped: files, bytesDone: bytes };
     await this.recorder.flush({ plan: stored.location }, { counting: false, ...totals, ...done, ...remarks });
+    if (this.isResumed) await stored.removeOthers();
     await this.reclaiming.expect(stored.drops);
     this.open = new OpenSteps(stored.steps);
     this.openWork = work;
@@ -258,7 +255,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
     this.recorder.begin(this.openWork);
     for await (const group of this.open.groups()) {
-      using _drawn = this.draw(weightOf(group));
+      using _drawn = memory.draw("plans", weightOf(group));
       const parts = await groupInSlices(group, ([, step]) => step.part ?? step.group);
       if (parts.size > 1) await this.carryOutTransaction(transacting, group[0]?.[1].group, group, signal, true);
       for (const [transaction, part] of parts) {

@@ -39,12 +39,12 @@ export class Selection {
   private replacedFile: FilePath | undefined;
   /** The files that did not exist at the point, and stay. */
   readonly extra = { filesExtra: 0, extraPaths: [] as string[] };
-  /** With `makeRoom`: the paths that have revisions, and hold nothing both at the point and now. */
-  readonly vanished: FilePath[] = [];
 
   constructor(
     private readonly past: PastTree,
     private readonly request: Omit<RestoreRequest, "overwrite">,
+    /** With `makeRoom`, it gets the paths that have revisions, and hold nothing both at the point and now. */
+    private readonly onVanished?: (path: FilePath) => unknown,
   ) {}
 
   /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
@@ -55,6 +55,7 @@ export class Selection {
     for await (const paths of this.past.within(this.request, onPath)) {
       const batch: Selected[] = [];
       for (const each of paths) {
+        if (this.request.makeRoom && each.held.is === "nothing" && !each.live) await this.onVanished?.(each.path);
         let selected = this.select(each);
         if (!selected) continue;
         if (each.held.is === "nothing" && (await spared.has(each.path))) selected = { ...selected, left: SPARED };
@@ -67,7 +68,7 @@ export class Selection {
         }
       }
       isEmpty &&= batch.length === 0;
-      if (batch.length + this.vanished.length > 0) yield batch;
+      if (batch.length > 0) yield batch;
     }
     // An empty plan would say that nothing was there.
     if (isEmpty && untouched) yield [untouched];
@@ -99,7 +100,6 @@ export class Selection {
     const plain = { target, source: undefined, ...(isInPlace && { found: { live } }) };
     switch (held.is) {
       case "nothing":
-        if (!live && this.request.makeRoom) this.vanished.push(path);
         if (!deleteExtra && isInPlace && tree && hasContent(live?.type)) this.noteExtra(path);
         // Only a capture proves that a directory was not there.
         if (!deleteExtra || !(hasContent(live?.type) || (live?.type === "directory" && isCaptured))) return undefined;

@@ -1,7 +1,7 @@
 import { otherReadingsOf } from "../model/exclude.js";
-import { type FilePath, isBelow } from "../model/path.js";
+import { isBelow } from "../model/path.js";
 import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
-import { left, type Step } from "./step.js";
+import type { Step } from "./step.js";
 
 export const SPARED =
   "An exclude seems meant for it, so it was not deleted. Excludes count from the top of the tree: write **/PATTERN for any depth, or /PATTERN for the top only.";

@@ -1,10 +1,10 @@
 /** What a plan consists of. All of it is stored as JSON. */
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
-import { type Items } from "../model/sequences.js";
 import { UNSTEADY } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
+import type { Items } from "../model/sequences.js";
 import type { StoredRights } from "../past/stored-rights.js";
 
 /** What became of one file or directory, or will. */

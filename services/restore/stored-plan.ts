@@ -52,6 +52,13 @@ export class StoredPlan implements RestorePlan {
     return stored;
   }
 
+  /** Removes the pages of runners that died while they stored a plan. The log must name this one. */
+  async removeOthers(): Promise<void> {
+    const { files, id, location } = this;
+    for (const name of await files.list(`jobs/${id}`))
+      if (name.startsWith("plan.") && !name.startsWith(location.name)) await files.remove(`jobs/${id}/${name}`);
+  }
+
   private async *read<Entry>(field: Field): AsyncGenerator<Entry> {
     const { name, pages } = this.location;
     for (let number = 0; number < pages; number++) {

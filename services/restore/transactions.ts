@@ -1,8 +1,8 @@
-import { byText, filterInSlices, forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
-import { type Spill } from "../volume/spill/spill.js";
-import { type Items, runsOf } from "../model/sequences.js";
+import { byText } from "../model/event-loop.js";
 import { NAMED_CHANGES_MAX, PART_CHANGES_MAX, type TreeIntent } from "../model/large-change.js";
 import type { Intent } from "../model/operation-request.js";
+import { type Items, runsOf } from "../model/sequences.js";
+import type { Spill } from "../volume/spill/spill.js";
 import type { Step } from "./step.js";
 
 const MIB = 1024 * 1024;

@@ -1,16 +1,8 @@
-import {
-  byText,
-  groupInSlices,
-  inSlices,
-  mapInSlices,
-  setInSlices,
-  sortedByInSlices,
-  yieldIfDue,
-} from "../model/event-loop.js";
-import { type Spill, type SpillList, type SpillMap, type SpillSet } from "../volume/spill/spill.js";
-import { chained, type Items, mapped } from "../model/sequences.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
 import type { OperationId } from "../model/operation.js";
 import { ancestorsOf, type FilePath } from "../model/path.js";
+import { type Items, mapped } from "../model/sequences.js";
+import type { Spill, SpillList, SpillMap, SpillSet } from "../volume/spill/spill.js";
 import { left, type Step } from "./step.js";
 
 /** One of the two changes of a move. */
@@ -125,7 +117,8 @@ export class UndoMoves {
     using rounds = await roundsOf(this.spill, waits);
     using lastRounds = this.spill.map<FilePath, number>();
     for await (const [path, round] of rounds)
-      for (const each of [path, ...ancestorsOf(path)]) await lastRounds.update(each, (last = 0) => Math.max(round, last));
+      for (const each of [path, ...ancestorsOf(path)])
+        await lastRounds.update(each, (last = 0) => Math.max(round, last));
     for await (const step of steps) {
       const { path, change } = step;
       const round = change && (await (change.kind === "REMOVE_DIRECTORY" ? lastRounds : rounds).get(path));
@@ -185,7 +178,8 @@ async function roundsOf(spill: Spill, waits: Paths): Promise<SpillMap<FilePath, 
     return (await callers.get(path)) ?? "";
   };
   for await (const root of waits.keys())
-    if (await enters(root, "")) for (let path = await visit(root); path !== ""; await yieldIfDue()) path = await visit(path);
+    if (await enters(root, ""))
+      for (let path = await visit(root); path !== ""; await yieldIfDue()) path = await visit(path);
   return rounds;
 }
 

@@ -1,27 +1,19 @@
 import { AccessDeniedError } from "../errors/index.js";
-import { type Spill, type SpillList, type SpillMap } from "../volume/spill/spill.js";
-import { chained, flattened, type Items, mapped } from "../model/sequences.js";
-import { collected, inBatches } from "../model/batches.js";
-import {
-  byText,
-  forEachInSlices,
-  groupInSlices,
-  inSlices,
-  mapInSlices,
-  setInSlices,
-  yieldIfDue,
-} from "../model/event-loop.js";
+import { inBatches } from "../model/batches.js";
+import { byText, yieldIfDue } from "../model/event-loop.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isWithin } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
+import { chained, flattened, type Items, mapped } from "../model/sequences.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import type { Held } from "../past/held.js";
 import { ignoreUnknown } from "../past/past-tree.js";
 import { storedRights } from "../past/stored-rights.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import { OldNames } from "../volume/scan/old-names.js";
+import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import { recordOf } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
@@ -205,14 +197,13 @@ export class Undo {
       const going = ({ source, target }: Move) => [source, target].filter((end) => end?.fate === "taken back");
       const has = (move: Move, path: string) => going(move).some((end) => end?.path === path);
       const moves: Move[] = [];
-      for await (const move of await movesOf(spill, chained(found, outside))) if (has(move, job.request.path)) moves.push(move);
+      for await (const move of await movesOf(spill, chained(found, outside)))
+        if (has(move, job.request.path)) moves.push(move);
       const others = mapped(outside, (each) => (moves.some((move) => has(move, each.path)) ? each : undefined));
       return { moves, others };
     }
     const stays = (end: MoveEnd): MoveEnd => (end.fate === "undone" ? end : { ...end, fate: "stays" });
-    const kept = mapped(outside, (each) =>
-      each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) },
-    );
+    const kept = mapped(outside, (each) => (each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) }));
     return { moves: await movesOf(spill, chained(found, kept)) };
   }
 

@@ -1,4 +1,4 @@
-import { filterInSlices, forEachInSlices, setInSlices } from "../model/event-loop.js";
+import { filterInSlices, forEachInSlices } from "../model/event-loop.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf } from "../model/path.js";
 import type { Selected } from "./selection.js";
@@ -62,18 +62,4 @@ export async function withoutCovered<Each extends Sourced>(selected: readonly Ea
   });
   if (files.size === 0) return left;
   return await filterInSlices(left, ({ target }) => !ancestorsOf(target).some((directory) => files.has(directory)));
-}
-
-/** Keeps each directory in which something lay at the point. As the parent of a new file it had no revision itself. */
-export async function withoutNeeded<Each extends Sourced & { readonly step: Step }>(
-  compared: readonly Each[],
-): Promise<readonly Each[]> {
-  const removed = await setInSlices(compared, ({ target, step }) =>
-    step.change?.kind === "REMOVE_DIRECTORY" ? [target] : [],
-  );
-  if (removed.size === 0) return compared;
-  const needed = await setInSlices(compared, ({ target, source }) =>
-    source ? ancestorsOf(target).filter((directory) => removed.has(directory)) : [],
-  );
-  return await filterInSlices(compared, ({ target }) => !needed.has(target));
 }

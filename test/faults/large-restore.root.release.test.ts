@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { STOPS, startLife } from "../restore/course.js";
+import { STOPS, STREAMED_STOPS, startLife } from "../restore/course.js";
 import type { Order } from "../restore/victim.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -27,18 +27,19 @@ function live(order: Order): Promise<{ asOfMs: number; backCount: number; isKill
   );
 }
 
-test("I5, I16: after a kill at each step, the next replica restores each file once", { timeout }, async (t) => {
-  const cleanup = Cleanup.of(t);
-  const [root, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
-  let asOfMs: number | undefined;
-  for (let lives = 0; lives <= STOPS.length; lives++) {
-    await flush(redis);
-    const life = await live({ root, redisUrl: redis.url, asOfMs, lives });
-    assert.equal(life.isKilled, lives < STOPS.length, `the step ${STOPS[lives]?.name} did not come`);
-    if (lives > 0) t.diagnostic(`killed at ${STOPS[lives - 1]?.name}: ${life.backCount} files were back`);
-    asOfMs = life.asOfMs;
-  }
-});
+for (const [plan, stops] of Object.entries({ small: STOPS, streamed: STREAMED_STOPS }))
+  test(`I5, I16: after a kill at each step of a ${plan} plan, each file is restored once`, { timeout }, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const [root, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
+    let asOfMs: number | undefined;
+    for (let lives = 0; lives <= stops.length; lives++) {
+      await flush(redis);
+      const life = await live({ root, redisUrl: redis.url, asOfMs, lives, isStreamed: stops === STREAMED_STOPS });
+      assert.equal(life.isKilled, lives < stops.length, `the step ${stops[lives]?.name} did not come`);
+      if (lives > 0) t.diagnostic(`killed at ${stops[lives - 1]?.name}: ${life.backCount} files were back`);
+      asOfMs = life.asOfMs;
+    }
+  });
 
 // One restore serves all cuts: it waits at each step while its disk is copied.
 for (const fileSystem of FILE_SYSTEMS)

@@ -4,7 +4,8 @@ import { SafeOperationError } from "../../services/errors/index.js";
 import { BLOCK_BYTES } from "../../services/model/pax.js";
 import { Reception } from "../../services/restore/tar/reception.js";
 import { Spool } from "../../services/restore/tar/spool.js";
-import type { Handle } from "../../services/volume/volume.js";
+import { Spill } from "../../services/volume/spill/spill.js";
+import type { Handle, Volume } from "../../services/volume/volume.js";
 import { tar } from "../restore/tar/archives.js";
 import { tempDir } from "../support/cli.js";
 import { type FuzzTarget, mutated } from "./target.js";
@@ -43,7 +44,9 @@ export const tarTarget: FuzzTarget = async (cleanup) => {
     })();
     const request = { path: "" as const, stripComponents: dice.below(2), allowIncomplete: dice.chance(0.9) };
     try {
-      await new Reception(request, new Spool(inMemory()), 1_000_000).receive(chunks, new AbortController().signal);
+      // So few entries never reach the volume.
+      const reception = new Reception(request, new Spool(inMemory()), 1_000_000, new Spill({} as Volume));
+      await reception.receive(chunks, new AbortController().signal);
       return "taken";
     } catch (error) {
       if (!(error instanceof SafeOperationError) || error.reason === "INTERNAL") throw error;

@@ -1,6 +1,6 @@
 /** A bulk restore of lost and spoiled files, for tests that stop it at each step. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { pino } from "pino";
 import { OWN_WORK } from "../../services/access/shares.js";
 import { type Config, schema } from "../../services/config/config.js";
@@ -8,8 +8,10 @@ import type { FilePath } from "../../services/model/path.js";
 import { buildRestores } from "../../services/replica/restore-jobs.js";
 import type { JobView } from "../../services/restore/job.js";
 import type { RestoreItem } from "../../services/restore/step.js";
+import { BULK } from "../../services/restore/transactions.js";
 import { all } from "../support/all.js";
 import { type CoreOptions, startCore } from "../support/core.js";
+import { spillFrom } from "../support/small-spills.js";
 import { contentOf, submit, writing } from "../trees/course.js";
 import type { Stop } from "../trees/stops.js";
 import { now } from "./jobs.js";
@@ -43,6 +45,23 @@ export const STOPS: readonly (Pick<Stop, "name" | "calls"> & { readonly isWritte
   { name: "release", calls: RELEASE },
   { name: "log", calls: [...RELEASE, ENTRY] },
   { name: "end", calls: [...RELEASE, ENTRY, ENTRY] },
+];
+
+/** The plan then spills and has eight pages, and each of its three transactions spans several. */
+export function streamPlans(): void {
+  spillFrom(Math.ceil(FILES / 7));
+  Object.assign(BULK, { steps: Math.ceil(FILES / 2.5) });
+}
+
+/** For such a plan: while it is made and stored, at each step of its second transaction, and in the last. */
+export const STREAMED_STOPS: typeof STOPS = [
+  { name: "spill", calls: [/^unlink \S+\.spill/] },
+  { name: "fourth page", calls: Array(4).fill(PLAN) },
+  { name: "planned", calls: [PLAN, ENTRY, SWAP] },
+  ...STOPS.filter(({ name }) => ["staged", "link", "commit", "release", "log"].includes(name)).map(
+    ({ name, calls }) => ({ name: `second ${name}`, calls: [...RELEASE, ...calls] }),
+  ),
+  { name: "last put", calls: [...RELEASE, ...RELEASE, PUT, PUT] },
 ];
 
 /** One life of a replica. It begins with the recovery of the volume. */
@@ -99,6 +118,10 @@ export async function startLife(root: string, redisUrl: string, options: CoreOpt
       await restores.look();
       const [view] = await all(restores.list("", false, () => true));
       const files = (await itemsOf(view as JobView)).filter(({ type }) => type === "file");
+      const plans = readdirSync(`${root}/.safefile/restores/jobs/${view?.job.id}`).filter((name) =>
+        /^plan.*\.0$/.test(name),
+      );
+      assert.equal(plans.length, 1, "the pages of a dead runner stay");
       // Each loss is a revision, and so is each return.
       const revision = 1 + 2 * losses;
       assert.deepEqual(
@@ -111,7 +134,10 @@ export async function startLife(root: string, redisUrl: string, options: CoreOpt
         assert.equal((await core.files.peek(path))?.revision, revision, path);
         operations.add((await core.revisions.head(path))?.record.operation);
       }
-      assert(operations.size <= Math.ceil(FILES / 7_000), `${operations.size} operations have restored the files`);
+      assert(
+        operations.size <= Math.ceil(FILES / (0.875 * BULK.steps)),
+        `${operations.size} operations have restored the files`,
+      );
       assert.equal((await core.archive.manifests.current()).manifest.claims, undefined);
       return backCount;
     },

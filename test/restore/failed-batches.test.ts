@@ -11,6 +11,7 @@ import { HardLinks } from "../../services/restore/hard-links.js";
 import type { Intents } from "../../services/restore/intents.js";
 import type { Job } from "../../services/restore/job.js";
 import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
+import { Spill } from "../../services/volume/spill/spill.js";
 import { ioError, World } from "../support/core.js";
 import { selectionOf } from "./selection.js";
 
@@ -35,7 +36,7 @@ async function lostFiles(t: TestContext) {
       job,
       intents,
       new FoundDirectories(core),
-      new HardLinks(),
+      new HardLinks(new Spill(core.volume)),
       new AbortController().signal,
     );
     const steps = await comparison.stepsOf(selected);

@@ -10,6 +10,7 @@ import type { Job } from "../../services/restore/job.js";
 import { Restoring } from "../../services/restore/restoring.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { Transacting } from "../../services/restore/transacting.js";
+import { Spill } from "../../services/volume/spill/spill.js";
 import type { Submit } from "../../services/write/pipeline/submit.js";
 import { type Tamper, World } from "../support/core.js";
 
@@ -39,7 +40,7 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
     rights: { demand: () => undefined, allows: () => true },
     limits: { lockWaitMs, restoreGroupMin: 2 },
   } as unknown as RestoreDependencies;
-  const restoring = new Restoring(dependencies, JOB, undefined, true);
+  const restoring = new Restoring(dependencies, JOB, undefined, true, new Spill(core.volume));
   const transacting = new Transacting(dependencies, JOB, restoring, () => undefined);
   const carryOutTransaction = async () => [...(await transacting.carryOut(0, steps, NEVER)).values()];
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));

@@ -7,7 +7,10 @@ import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { withTransactions } from "../../services/restore/transactions.js";
+import { Spill } from "../../services/volume/spill/spill.js";
+import type { Volume } from "../../services/volume/volume.js";
 import { Cluster } from "../crash/cluster.js";
+import { all } from "../support/all.js";
 import { Cleanup } from "../support/cleanup.js";
 import { assertTree, now, planOf, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
 
@@ -25,9 +28,13 @@ const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({
   ...more,
 });
 
+/** So few steps never reach the volume. */
+const grouped = (steps: readonly Step[], stepsMin: number, isBulk = false) =>
+  all(withTransactions(new Spill({} as Volume), steps, stepsMin, isBulk));
+
 test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has each directory before its entries", async () => {
   const transactionsOf = async (steps: readonly Step[], stepsMin = 2) =>
-    (await withTransactions(steps, stepsMin)).map(({ group }) => group);
+    (await grouped(steps, stepsMin)).map(({ group }) => group);
   assert.deepEqual(await transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
   assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB - 1024))), [...Array(32).fill(0), 32]);
   const [file, gone, idle] = [stepOf(1), stepOf(0, { change: { kind: "DELETE" } }), stepOf(1, { change: undefined })];
@@ -45,15 +52,15 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
   const paths = ["a", "b", "a/1", "b/1"] as FilePath[];
   const named = paths.map((path) => stepOf(0, { path }));
   assert.deepEqual(
-    (await withTransactions(named, 2)).map(({ path }) => path),
+    (await grouped(named, 2)).map(({ path }) => path),
     paths.toSorted(),
   );
-  assert.deepEqual(await withTransactions(named, 5), named);
+  assert.deepEqual(await grouped(named, 5), named);
 });
 
 test("a bulk transaction ends at 8,000 steps and at 256 MiB, and its parts end with it", async () => {
   const firstsOf = async (steps: readonly Step[]) => {
-    const arranged = await withTransactions(steps, 2, true);
+    const arranged = await grouped(steps, 2, true);
     return (["group", "part"] as const).map((field) => [...new Set(arranged.map((step) => step[field]))]);
   };
   const thousands = Array.from({ length: 9 }, (_, at) => 1_000 * at);

@@ -3,7 +3,7 @@ import { writeSync } from "node:fs";
 import { counting } from "../trees/counting.js";
 import { beforeFillerCalls } from "../trees/filler-calls.js";
 import { watchFor } from "../trees/stops.js";
-import { STOPS, startLife } from "./course.js";
+import { STOPS, STREAMED_STOPS, startLife, streamPlans } from "./course.js";
 
 export interface Order {
   readonly root: string;
@@ -12,10 +12,12 @@ export interface Order {
   readonly asOfMs?: number | undefined;
   /** How many lives came before. The life is killed at the stop of that number, if there is one. */
   readonly lives: number;
+  readonly isStreamed: boolean;
 }
 
-const { root, redisUrl, asOfMs: given, lives } = JSON.parse(process.argv[2] ?? "") as Order;
-const stop = STOPS[lives];
+const { root, redisUrl, asOfMs: given, lives, isStreamed } = JSON.parse(process.argv[2] ?? "") as Order;
+if (isStreamed) streamPlans();
+const stop = (isStreamed ? STREAMED_STOPS : STOPS)[lives];
 let isStop = (_line: string): boolean => false;
 const onCall = (line: string) => isStop(line) && process.kill(process.pid, "SIGKILL");
 const life = await startLife(root, redisUrl, { tamper: counting(onCall) });

@@ -1,5 +1,5 @@
 /** What the command says about the space of a restore, and about `--make-room`. */
-import { type RestoreProgress, SafefileError } from "@safefile/client";
+import { type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
@@ -35,7 +35,10 @@ export function roomLines({ room, contentsDropped, bytesDropped }: RestoreProgre
 
 /** Asks the person at the terminal if a plan drops anything. Throws unless they agree, and so in a script. */
 export async function confirmDrops(context: CommandContext, planId: string): Promise<void> {
-  const { progress } = await context.client.getRestore(planId, { signal: context.signal });
+  const { request, progress } = await context.client.getRestore(planId, { signal: context.signal });
+  // It could end, with drops, between this look and the start of its job.
+  if (request?.makeRoom && request.dryRun && progress?.state === RestoreState.RUNNING)
+    throw new CliError("The dry run has not listed all that it drops. Nothing was done; wait for its end.");
   if (!progress?.contentsDropped) return;
   if (!context.output.isAttended)
     throw new CliError("This plan drops data for good. Nothing was done; give --yes to apply it.", EXIT.usage);

@@ -1,13 +1,12 @@
-import { collected, inBatches } from "../../model/batches.js";
-import { type Spill, type SpillSet } from "../../volume/spill/spill.js";
-import { flattened, type Items, mapped } from "../../model/sequences.js";
+import { inBatches } from "../../model/batches.js";
 import type { Content } from "../../model/content.js";
 import { damageOf, SAMPLE_BYTES } from "../../model/damage.js";
-import { forEachInSlices, sortedInSlices } from "../../model/event-loop.js";
 import { keyOf } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
+import { flattened, type Items, mapped } from "../../model/sequences.js";
 import { isCaptured } from "../../model/snapshot.js";
 import { isOutside, type Point } from "../../read/query/timeline.js";
+import type { Spill, SpillSet } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { Job } from "../job.js";
 import type { Drop } from "../step.js";

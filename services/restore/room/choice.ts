@@ -1,8 +1,8 @@
 import { leftBytesOf } from "../../capture/engine/room.js";
-import { type Spill, type SpillList } from "../../volume/spill/spill.js";
-import { type Items, repeatable } from "../../model/sequences.js";
 import { byText } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
+import { type Items, repeatable } from "../../model/sequences.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { blank, type Drop, isFileState, type Step } from "../step.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { Disk } from "./disks.js";
@@ -51,7 +51,13 @@ export class Choice {
     this.older = spill.list();
   }
 
-  static async of(disks: readonly Disk[], spill: Spill, costs: Items<Cost>, candidates: Items<Drop>, stop: AbortSignal) {
+  static async of(
+    disks: readonly Disk[],
+    spill: Spill,
+    costs: Items<Cost>,
+    candidates: Items<Drop>,
+    stop: AbortSignal,
+  ) {
     const choice = new Choice(disks, spill, candidates, stop);
     using sorted = spill.list<[FilePath, Replaced]>(([one], [other]) => byText(one, other));
     for await (const { path, revision, isNewest, signs, savedBytes } of candidates) {

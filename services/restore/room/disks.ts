@@ -15,7 +15,10 @@ export class Disk {
   ) {}
 
   /** Those that tell their size. The `spilledBytes` of a planner count as free: they are gone before the first step. */
-  static async all({ volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">, spilledBytes = 0): Promise<Disk[]> {
+  static async all(
+    { volume, reserve }: Pick<RestoreDependencies, "volume" | "reserve">,
+    spilledBytes = 0,
+  ): Promise<Disk[]> {
     const isShared = sharesSpace(volume);
     const isNetwork = volume.kind === "network";
     const room = await historyOf(volume).space?.().room();

@@ -1,9 +1,9 @@
 import { BATCH } from "../../model/batches.js";
-import { type Spill, type SpillList } from "../../volume/spill/spill.js";
-import { flattened, type Items, repeatable, runsOf } from "../../model/sequences.js";
 import { batchesOf, eachOf } from "../../model/each.js";
-import { byText, filterInSlices, mapInSlices, setInSlices, sortedInSlices } from "../../model/event-loop.js";
+import { filterInSlices, mapInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
+import { type Items, repeatable, runsOf } from "../../model/sequences.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { pointOf } from "../admission.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import type { Job } from "../job.js";
@@ -48,7 +48,10 @@ export class Fitting {
     const rough = this.inWindows(steps, (some) => this.costsOf(some));
     const first = await Forecast.of(disks, spill, rough);
     if (first.isAmple) return { room: first.room() };
-    using sorted = await byPath(spill, this.inWindows(rough, (some) => this.withLinks(some)));
+    using sorted = await byPath(
+      spill,
+      this.inWindows(rough, (some) => this.withLinks(some)),
+    );
     const bySizes = await Forecast.of(disks, spill, sorted);
     // Neither samples nor drops change the number of inodes.
     if (fits(bySizes.room()) || bySizes.room().inodes) return await fitted(bySizes);

@@ -1,15 +1,14 @@
 import { OVERHEAD } from "../../history/compaction/step-size.js";
-import { freeInodesOf, INODES } from "./inodes.js";
-import { type Meter, Usage } from "./usage.js";
-import { ranked } from "./order.js";
-import { type Spill } from "../../volume/spill/spill.js";
-import { type Items } from "../../model/sequences.js";
-import { forEachInSlices } from "../../model/event-loop.js";
-import { isFileState, type Step } from "../step.js";
+import type { Items } from "../../model/sequences.js";
+import type { Spill } from "../../volume/spill/spill.js";
+import type { Step } from "../step.js";
 import { BULK, phaseOf, USUAL } from "../transactions.js";
 import { type Cost, recordBytesOf } from "./cost.js";
 import type { Disk } from "./disks.js";
+import { freeInodesOf, INODES } from "./inodes.js";
+import { ranked } from "./order.js";
 import type { RestoreRoom } from "./refusal.js";
+import { type Meter, Usage } from "./usage.js";
 
 const MIB = 1024 * 1024;
 /** A batch takes at most this share of its disk, since the reserve grows with the largest pack. */

@@ -50,7 +50,10 @@ export async function* ranked(spill: Spill, costs: Items<Cost>): AsyncGenerator<
       const own = { run: runOf(cost), at: count++, names: 0 };
       const inode = sharedInodeOf(cost);
       if (inode)
-        await lastNames.update(inode, (last = own) => ({ ...(own.run < last.run ? last : own), names: last.names + 1 }));
+        await lastNames.update(inode, (last = own) => ({
+          ...(own.run < last.run ? last : own),
+          names: last.names + 1,
+        }));
     }
   };
   const runOf = runCounter();

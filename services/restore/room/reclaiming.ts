@@ -1,14 +1,14 @@
 import { BATCH } from "../../model/batches.js";
-import { byText } from "../../model/event-loop.js";
-import { STORED_DROPS_MAX } from "./candidates.js";
-import { type Spill, type SpillMap } from "../../volume/spill/spill.js";
-import { type Items, mapped } from "../../model/sequences.js";
 import { batchesOf, eachOf } from "../../model/each.js";
+import { byText } from "../../model/event-loop.js";
+import { type Items, mapped } from "../../model/sequences.js";
 import { gapAt } from "../../storage/journal/packed.js";
+import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import type { RestoreDependencies } from "../dependencies.js";
 import { type RestoreRecorder, UNLOGGED_MAX } from "../recorder.js";
 import type { Drop, Step } from "../step.js";
 import type { Placed } from "../transactions.js";
+import { STORED_DROPS_MAX } from "./candidates.js";
 import { Disk } from "./disks.js";
 
 /** A batch begins at once while it finds this much beside its files. */

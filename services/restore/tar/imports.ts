@@ -1,11 +1,11 @@
 import type { History } from "../../history/history.js";
-import { Spill } from "../../volume/spill/spill.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import { asLink } from "../../past/held.js";
 import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { Spill } from "../../volume/spill/spill.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ArchiveEntry, Archives } from "../archives.js";

@@ -1,9 +1,8 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
-import { type Spill, type SpillMap } from "../../volume/spill/spill.js";
-import { inSlices } from "../../model/event-loop.js";
 import { hasContent, LINK_MODE, problemOfTarget } from "../../model/link.js";
 import { ancestorsOf, type FilePath, needsExactTrees, problemOfPath } from "../../model/path.js";
 import { Warnings } from "../../model/warnings.js";
+import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
 import { decompressed } from "./compression.js";
 import { ENTRIES_MAX } from "./entry.js";

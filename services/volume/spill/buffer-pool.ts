@@ -60,7 +60,12 @@ export class BufferPool {
   trim(): Promise<void> | undefined {
     const heldBytes = this.residentBytes + this.pages.memoryBytes;
     if (Math.abs(heldBytes - this.reportedBytes) >= REPORTED_BYTES) {
-      this.onHeld(heldBytes);
+      try {
+        this.onHeld(heldBytes);
+      } catch (error) {
+        // It ends the whole work, also if this caller takes it for the failure of one item.
+        return this.exclusive(() => Promise.reject(error));
+      }
       this.reportedBytes = heldBytes;
     }
     return this.residentBytes > SPILL_LIMITS.residentBytes ? this.exclusive(() => this.evict()) : undefined;

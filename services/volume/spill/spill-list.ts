@@ -1,5 +1,6 @@
 import { sortedInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { type Items, partitionPoint } from "../../model/sequences.js";
+import { firstIndex } from "../../model/search.js";
+import type { Items } from "../../model/sequences.js";
 import type { BufferPool, Resident } from "./buffer-pool.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { Page } from "./page-file.js";
@@ -115,7 +116,7 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
       (this.compare?.(one.items[one.at]!, other.items[other.at]!) || one.run - other.run) > 0;
     const insert = (cursor: Cursor) => {
       if (cursors.length === 0 || follows(cursors.at(-1)!, cursor)) return void cursors.push(cursor);
-      const at = partitionPoint(cursors, (each) => follows(each, cursor));
+      const at = firstIndex(cursors.length, (index) => !follows(cursors[index]!, cursor));
       cursors.splice(at, 0, cursor);
     };
     const load = async (run: number, page: number) => {

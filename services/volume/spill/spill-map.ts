@@ -1,5 +1,6 @@
 import { byText, yieldIfDue } from "../../model/event-loop.js";
-import { type Items, partitionPoint } from "../../model/sequences.js";
+import { firstIndex } from "../../model/search.js";
+import type { Items } from "../../model/sequences.js";
 import type { BufferPool, Resident } from "./buffer-pool.js";
 import { SPILL_LIMITS } from "./limits.js";
 import type { Page } from "./page-file.js";
@@ -135,7 +136,7 @@ export class SpillMap<Key extends string, Value> implements AsyncIterable<[Key, 
   }
 
   private indexOf(key: string): number {
-    return partitionPoint(this.leaves, ({ firstKey }) => firstKey <= key) - 1;
+    return firstIndex(this.leaves.length, (at) => this.leaves[at]!.firstKey > key) - 1;
   }
 
   private async withLeaf<Result>(key: string, act: (leaf: Leaf<Key, Value>) => Result): Promise<Result> {

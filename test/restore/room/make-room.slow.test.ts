@@ -12,7 +12,10 @@ import { buildRestores } from "../../../services/replica/restore-jobs.js";
 import type { RestoreRequest } from "../../../services/restore/request.js";
 import { all } from "../../support/all.js";
 import { type Tamper, World } from "../../support/core.js";
+import { spillFrom } from "../../support/small-spills.js";
 import { now } from "../jobs.js";
+
+spillFrom(2);
 
 const MIB = 1024 * 1024;
 const { signal } = new AbortController();

@@ -73,6 +73,8 @@ test("a replica that is not root", { skip: whyNoDisk("xfs") }, async (t) => {
     assert.match(await run(`doctor ${volume}`), /would need\s+--make-room/);
     const words = "restore films --snapshot films --make-room";
     assert.match(await run(words, 2), /give --yes/);
+    const [planId] = /[0-9A-Z]{26}/.exec(await run(`${words} --dry-run --json`)) ?? [];
+    assert.match(await run(`apply-plan ${planId}`, 2), /give --yes/);
     const env = { ...process.env, SAFEFILE_ADDRESS: replica.address };
     const answering = (input: string) =>
       spawnSync("script", ["-qec", `'${NODE}' '${MAIN}' ${words}`, "/dev/null"], { input, env }).stdout.toString();
