@@ -1197,7 +1197,8 @@ export type RestoreRoom = Message<"safefile.v1.RestoreRoom"> & {
   keptBytes: bigint;
 
   /**
-   * If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`.
+   * If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`. It is also false if
+   * the bytes fit and the inodes do not.
    *
    * @generated from field: bool fits = 4;
    */
@@ -3590,7 +3591,7 @@ export enum RestoreAction {
   RESTORED = 1,
 
   /**
-   * The file was right already.
+   * The file was right already. Beyond the first 10,000 such files, a job that is no dry run may only count them.
    *
    * @generated from enum value: RESTORE_ACTION_UNCHANGED = 2;
    */
