@@ -182,20 +182,24 @@ demo: build ## show the story on a real tree
 
 # SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
 # words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
-bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 25 minutes
+bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 45 minutes
 	@$(redis) && node dist/bench/main.js
 	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && node dist/bench/trees/main.js)
+	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && TREE=photos node dist/bench/trees/main.js)
+	@$(if $(SAFEFILE_BENCH_CASES),,$(redis) && node dist/bench/share/main.js)
 	@node dist/scripts/docs/main.js
 
-# Needs restic and rsync. ROWS=restore,to,get,export,sync,mv,cp,deploy,capture,large chooses some, which only RECORD=1 records.
-# FILES (8000) and ROUNDS (3) say how much. ON=glusterfs measures capture and restore there, and needs root.
-.PHONY: bench-trees
+# Both need `make bench-peers`. bench/README.md has their variables: TREE=photos, FILES, ROWS, ROUNDS, RESTIC=0, RECORD.
+.PHONY: bench-trees bench-share
+bench-share: build ## damage, deletion and restore of a share of 300,000 files beside restic; adds to bench/RESULTS.md
+	@$(redis) && exec node dist/bench/share/main.js
+
 bench-trees: build ## commands on whole trees beside restic and rsync; adds to bench/RESULTS.md, takes four minutes
 	@$(redis) && exec node dist/bench/trees/main.js
 
 .PHONY: bench-headline
-bench-headline: ## measure and record the overwrites that the README shows, in four minutes
-	@SAFEFILE_BENCH_CASES="Beside other servers" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
+bench-headline: ## measure and record overwrites beside other servers, at two replicas and traced, in five minutes
+	@SAFEFILE_BENCH_CASES="Beside other servers,Two replicas" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
 
 # COMMAND=PATH measures an installed `safefile`.
 .PHONY: bench-starts
@@ -228,14 +232,14 @@ profile: build ## where a replica's processor time goes under durable overwrites
 	@$(redis) && exec node dist/bench/profile/main.js
 
 # WORKLOADS=restore gives the latency of other writers during a restore.
-bench-paired: build ## this replica beside a released one, AGAINST=0.3.0, or one without the direct gRPC path, AGAINST=plain
+bench-paired: build ## this replica beside a released one, AGAINST=0.4.0, or one without the direct gRPC path, AGAINST=plain
 	@$(redis) && exec node dist/bench/paired/main.js
 
 # etcd is built from the Go module proxy where there is Go, and left out where there is none.
 bench-locks: build ## measure leases against npm redlock, etcd and a bare SET NX
-	@etcd="$$(scripts/etcd.sh)"; $(redis) && SAFEFILE_BENCH_ETCD="$$etcd" exec node dist/bench/locks/main.js
+	@scripts/peers.sh etcd >&2 && $(redis) && exec node dist/bench/locks/main.js
 
-# A few minutes, once; what cannot be installed is left out. No other target needs them.
+# A few minutes, once; what cannot be installed is left out. Only benchmarks need them.
 bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS, restic
 	@scripts/peers.sh
 

@@ -12,8 +12,6 @@ const MiB = 1024 * KiB;
 export interface Column {
   readonly title: string;
   readonly load: Omit<Load, "ms">;
-  /** The ratio that the second contender should reach. */
-  readonly goal?: number;
 }
 
 export interface Case {
@@ -42,11 +40,18 @@ export const CASES: readonly Case[] = [
     columns: [
       { ...at(1, { workload: "write", ...small }), title: "overwrite, 1" },
       { ...at(16, { workload: "write", ...small }), title: "overwrite, 16" },
-      { ...at(64, { workload: "write", ...small }), title: "overwrite, 64", goal: 1.6 },
-      { ...at(64, { workload: "write", ...small, paths: "new" }), title: "create, 64", goal: 1.3 },
+      { ...at(64, { workload: "write", ...small }), title: "overwrite, 64" },
+      { ...at(64, { workload: "write", ...small, paths: "new" }), title: "create, 64" },
     ],
     contenders: ["SeaweedFS filer", "Safefile with Redis", "etcd", "MinIO"],
     isQuick: true,
+  },
+  {
+    title: "Two replicas, and traces",
+    unit: "operations a second",
+    columns: [{ ...at(64, { workload: "write", ...small }), title: "overwrite, 64" }],
+    contenders: ["Safefile with Redis", "two replicas", "every call traced"],
+    isQuick: false,
   },
   {
     title: "Streams and replicas: overwrites of 4 KiB, by concurrency",

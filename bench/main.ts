@@ -28,7 +28,7 @@ import type { Findings } from "./load.js";
 import { LeftOutError } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
-import { machine, publish } from "./results.js";
+import { machine, mayRecord, publish } from "./results.js";
 import { isServer, Server } from "./servers.js";
 import { isQuick, MS, ROUNDS, WARM_MS } from "./settings.js";
 
@@ -36,7 +36,7 @@ import { isQuick, MS, ROUNDS, WARM_MS } from "./settings.js";
 const ONLY = (process.env.SAFEFILE_BENCH_CASES ?? "").split(",").filter(Boolean);
 
 /** A run of some cases is mostly an experiment, so it only prints unless it is told to record. */
-const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_RECORD === "1");
+const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_RECORD === "1") && mayRecord();
 
 /** The beginnings of the names that run only when they are asked for, so that the rest ends within twenty minutes. */
 const ON_REQUEST = [

@@ -13,6 +13,7 @@ import { buildMount } from "../scripts/packages/mount.js";
 import { Cleanup, endWithParent } from "../test/support/cleanup.js";
 import { tempDir } from "../test/support/cli.js";
 import { startWorld } from "../test/support/world.js";
+import { Restic } from "./contenders/restic.js";
 import { median } from "./load.js";
 import { peer } from "./peers.js";
 import { processorUs } from "./processor-time.js";
@@ -21,7 +22,6 @@ import { FILES_USUAL, RealTree } from "./trees/real-tree.js";
 const FILES = Number(process.env.FILES ?? FILES_USUAL);
 const ROUNDS = Number(process.env.ROUNDS ?? 3);
 const WARM_UP_FILES = 1_500;
-const GOAL = 2;
 
 const run = promisify(execFile);
 /** Later trees have their bytes swapped, so only a single letter is found in all. */
@@ -32,7 +32,8 @@ const grep = async (cwd: string): Promise<string[]> =>
 
 const cleanup = new Cleanup();
 try {
-  const restic = process.env.SAFEFILE_BENCH_RESTIC ?? (await peer("restic"));
+  const restic = await peer("restic");
+  const { version } = new Restic(restic);
   const work = await tempDir(cleanup);
   const [program, past] = [path.join(work, "safefile-mount"), path.join(work, "past")];
   buildMount(program);
@@ -84,7 +85,7 @@ try {
     const ours = await timed("safefile mount", words, `snapshots/${name}/${name}`, replica.pid);
     if (round > 0) ratios.push(ours / theirs);
   }
-  console.log(`grep -r takes ${median(ratios).toFixed(2)} times as long as over restic mount; the goal is ${GOAL}`);
+  console.log(`grep -r takes ${median(ratios).toFixed(2)} times as long as over a mount of ${version}`);
 } finally {
   await cleanup.end();
 }

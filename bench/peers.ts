@@ -9,6 +9,7 @@ export class LeftOutError extends Error {}
 
 /** The path of a program or package. Throws LeftOutError if it is not installed. */
 export async function peer(name: "etcd" | "minio" | "restic" | "weed"): Promise<string> {
+  if (name === "restic" && process.env.SAFEFILE_BENCH_RESTIC) return process.env.SAFEFILE_BENCH_RESTIC;
   const found = built(name);
   const isThere = await access(found, constants.X_OK).then(
     () => true,

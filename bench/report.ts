@@ -18,25 +18,24 @@ const MB = 1e6;
 const value = (each: Case, column: number, { perSecond }: Findings): number =>
   each.unit === "MB a second" ? (perSecond * (each.columns[column]?.load.sizeBytes ?? 0)) / MB : perSecond;
 
-/** The ratios of two contenders, one for each round. */
+/** The time that `of` takes for the same work, in that of `to`, for each round. */
 function ratios(found: Found, of: RowName, to: RowName, column: number): number[] {
   const [ours = [], theirs = []] = [found.get(of)?.[column], found.get(to)?.[column]];
   return ours.flatMap(({ perSecond }, round) => {
     const other = theirs[round];
-    return other ? [perSecond / other.perSecond] : [];
+    return other ? [other.perSecond / perSecond] : [];
   });
 }
 
 export function tableOf(each: Case, found: Found): string {
-  const [first, second] = each.contenders as [RowName, RowName?];
+  const [first] = each.contenders as [RowName];
   const cell = (contender: RowName, column: number): string => {
     const runs = found.get(contender)?.[column] ?? [];
     if (runs.length === 0) return "–";
     const rate = digits(median(runs.map((run) => value(each, column, run))));
     const [p50, p99] = [median(runs.map(({ p50Ms }) => p50Ms)), median(runs.map(({ p99Ms }) => p99Ms))];
     const compared = contender === first ? [] : ratios(found, contender, first, column);
-    const goal = contender === second && each.columns[column]?.goal;
-    const ratio = compared.length > 0 ? `${ratioOf(compared)}${goal ? `, goal ${goal}` : ""}<br>` : "";
+    const ratio = compared.length > 0 ? `${ratioOf(compared)}<br>` : "";
     const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
     return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
   };
@@ -45,7 +44,8 @@ export function tableOf(each: Case, found: Found): string {
   );
   const heads = ["", ...each.columns.map(({ title }) => title)];
   return [
-    `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99, processor time of ${isServer(first) ? "the server" : "all processes"} for one operation.`,
+    `Time for the same work, in that of ${first} in the same round (lowest–highest), ${each.unit},`,
+    `latency p50 / p99, processor time of ${isServer(first) ? "the server" : "all processes"} for one operation.`,
     "",
     `| ${heads.join(" | ")} |`,
     `|${heads.map(() => "---|").join("")}`,

@@ -3,12 +3,23 @@ import { readFile, writeFile } from "node:fs/promises";
 import { cpus, release, totalmem } from "node:os";
 import { VERSION } from "../services/model/version.js";
 
-/** Outside a clone there is no commit. */
-const commit = (): string =>
-  spawnSync("git", ["describe", "--always", "--dirty"], {
-    cwd: import.meta.dirname,
-    encoding: "utf8",
-  }).stdout?.trim() || "unknown";
+const git = (...words: string[]): string =>
+  spawnSync("git", ["--no-optional-locks", ...words], { cwd: import.meta.dirname, encoding: "utf8" }).stdout?.trim() ??
+  "";
+
+/** Read when the run begins, right after its build. Outside a clone there is none. */
+const COMMIT = git("describe", "--always");
+/** Pages and charts do not count: they change no figure, and the run before has written some. */
+const IS_DIRTY = git("status", "--porcelain", "-uno", "--", ":/", ":/!*.md", ":/!*.svg") !== "";
+
+const commit = (): string => `${COMMIT || "unknown"}${IS_DIRTY ? "-dirty" : ""}`;
+
+/** Whether others can repeat this run from its commit. Warns if not. */
+export function mayRecord(): boolean {
+  const isClean = COMMIT !== "" && !IS_DIRTY;
+  if (!isClean) console.error("The results are only printed. To record them, run from a commit without changes.");
+  return isClean;
+}
 
 /** The date, the versions and the machine, which all figures depend on. */
 export const machine = (): string =>
@@ -22,7 +33,7 @@ export function originOf(section: string): { readonly version: string; readonly 
   return { version, cores };
 }
 
-const sectionsOf = (text: string): string[] => text.trimEnd().split(/\n(?=## )/);
+export const sectionsOf = (text: string): string[] => text.trimEnd().split(/\n(?=## )/);
 
 /** The section of `text` that has this title. */
 export function sectionIn(text: string, title: string): string {
@@ -40,9 +51,9 @@ export function withSection(text: string, section: string): string {
   return `${sections.map((each) => each.trimEnd()).join("\n\n")}\n`;
 }
 
-/** Prints a section, and replaces the one from the previous run in RESULTS.md. */
+/** Prints a section, and replaces the one from the previous run in RESULTS.md if `mayRecord`. */
 export async function publish(section: string): Promise<void> {
   const file = new URL("../../bench/RESULTS.md", import.meta.url);
-  await writeFile(file, withSection(await readFile(file, "utf8"), section));
+  if (mayRecord()) await writeFile(file, withSection(await readFile(file, "utf8"), section));
   process.stdout.write(section);
 }

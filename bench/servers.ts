@@ -1,8 +1,11 @@
 /** The servers that the generator writes to: Safefile, and what people would run instead. Each is one node on loopback. */
+import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { globSync, rmSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, endWithParent } from "../test/support/cleanup.js";
@@ -23,6 +26,8 @@ interface Started extends Pick<Writes, "protocol" | "addresses"> {
   readonly pids: readonly number[];
   readonly version?: string;
   readonly logs?: () => string;
+  /** Throws unless the server is doing the work that its name says. */
+  readonly check?: () => void;
 }
 
 async function freePorts(count: number): Promise<number[]> {
@@ -54,9 +59,28 @@ async function launch(
   return { pids: [Number(child.pid)], version: `${version}`.split("\n", 1)[0] ?? "", logs: () => logs };
 }
 
-async function safefile(place: Place): Promise<Started> {
-  const { replicas, redis } = await startSafefile(place, 1);
+async function safefile(place: Place, count = 1, env: Record<string, string> = {}): Promise<Started> {
+  const { replicas, redis } = await startSafefile(place, count, env);
   return { addresses: replicas.map(({ address }) => address), pids: [...replicas.map(({ pid }) => pid), redis.pid] };
+}
+
+/** The collector discards the spans, so that it takes little of the processors. */
+async function traced(place: Place): Promise<Started> {
+  let batches = 0;
+  const collector = createServer((request, response) => {
+    if (request.url === "/v1/traces") batches += 1;
+    request.resume().on("end", () => response.end());
+  });
+  await once(collector.listen(0, "127.0.0.1"), "listening");
+  place.cleanup.defer(() => collector.close().closeAllConnections());
+  const started = await safefile(place, 1, {
+    OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
+    OTEL_TRACES_EXPORTER: "otlp",
+    OTEL_TRACES_SAMPLER: "always_on",
+    OTEL_METRICS_EXPORTER: "none",
+    OTEL_LOGS_EXPORTER: "none",
+  });
+  return { ...started, check: () => assert(batches > 0, "the replica has exported no span") };
 }
 
 async function etcd(place: Place): Promise<Started> {
@@ -96,7 +120,14 @@ async function filer(place: Place): Promise<Started> {
   return { ...started, protocol: "filer", addresses: [`127.0.0.1:${ports[0]}`] };
 }
 
-const SERVERS = { "SeaweedFS filer": filer, "Safefile with Redis": safefile, etcd, MinIO: minio };
+const SERVERS = {
+  "SeaweedFS filer": filer,
+  "Safefile with Redis": safefile,
+  "two replicas": (place: Place) => safefile(place, 2),
+  "every call traced": traced,
+  etcd,
+  MinIO: minio,
+};
 export type ServerName = keyof typeof SERVERS;
 export const isServer = (name: string): name is ServerName => name in SERVERS;
 
@@ -140,6 +171,7 @@ export class Server {
     const usedUs = (): number => this.started.pids.reduce((sum, pid) => sum + processorUs(pid), 0);
     const startUs = usedUs();
     const { perSecond, latenciesMs } = await this.send({ ...writes, ms });
+    this.started.check?.();
     const [p50Ms, p99Ms] = [percentile(latenciesMs, 50), percentile(latenciesMs, 99)];
     return { perSecond, p50Ms, p99Ms, processorUs: (usedUs() - startUs) / latenciesMs.length };
   }

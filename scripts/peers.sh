@@ -3,8 +3,9 @@
 #
 # Arguments name some of them: etcd, minio, weed, restic.
 #
-# The servers come from conda-forge in the versions below, or without micromamba from the PATH. restic is built from the
-# modules in bench/peers/restic. If a program is missing, .tools/peers/NAME.reason holds the reason, which the benchmarks print.
+# They come from conda-forge in the versions below, or without micromamba from the PATH. conda-forge has only an old
+# etcd, so that is built from the modules in bench/peers/etcd. If a program is missing, .tools/peers/NAME.reason holds
+# the reason, which the benchmarks print.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 readonly peers=$PWD/.tools/peers
@@ -18,6 +19,8 @@ leave_out() {
 # Builds the program $2 from the modules in bench/peers/$1.
 build() {
   local name=$1 program=$2 binary=$peers/$1 log=$peers/$1.log
+  # A link leads to a program that was fetched, and has another version.
+  [ ! -L "$binary" ] || rm "$binary"
   if ! [ "$binary" -nt "bench/peers/$name/go.sum" ]; then
     if ! command -v go >/dev/null; then
       leave_out "$name" "Go is not installed, which is needed to build it"
@@ -53,10 +56,10 @@ mkdir -p "$peers"
 (($# > 0)) || set -- etcd minio weed restic
 for name in "$@"; do
   case $name in
-    etcd) fetch etcd etcd=3.4.16 ;;
+    etcd) build etcd go.etcd.io/etcd/server/v3 ;;
     minio) fetch minio minio-server=2025.01.20.14.49.07 ;;
     weed) fetch weed seaweedfs=4.18 ;;
-    restic) build restic github.com/restic/restic/cmd/restic ;;
+    restic) fetch restic restic=0.18.1 ;;
     *) echo "$name is none of etcd, minio, weed, restic" >&2 && exit 2 ;;
   esac
 done

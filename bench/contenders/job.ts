@@ -17,6 +17,8 @@ export interface Job {
   readonly command: readonly [string, ...string[]];
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** Hears the standard output. */
+  readonly onOutput?: (text: string) => void;
   /** The file system of this path is synced afterwards, and the time for that counts. */
   readonly synced?: string;
 }
@@ -45,11 +47,16 @@ export async function bytesIn(tree: string): Promise<number> {
 type Usage = Pick<Figures, "processorSeconds" | "maxRssMiB">;
 
 /** Runs a command to its end. Throws with its output if it fails. */
-export async function run({ command: [file, ...args], cwd, env }: Omit<Job, "synced">): Promise<Usage> {
-  const child = spawn(file, args, { stdio: ["ignore", "ignore", "pipe"], cwd, env: { ...process.env, ...env } });
+export async function run({ command: [file, ...args], cwd, env, onOutput }: Omit<Job, "synced">): Promise<Usage> {
+  const child = spawn(file, args, {
+    stdio: ["ignore", onOutput ? "pipe" : "ignore", "pipe"],
+    cwd,
+    env: { ...process.env, ...env },
+  });
   endWithParent(child);
+  if (onOutput) child.stdout?.setEncoding("utf8").on("data", onOutput);
   let said = "";
-  child.stderr.on("data", (chunk: Buffer) => {
+  child.stderr?.on("data", (chunk: Buffer) => {
     said = (said + chunk.toString()).slice(-4_096);
   });
   let over = false;

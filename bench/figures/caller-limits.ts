@@ -44,16 +44,16 @@ export const callerLimits: Measure = async (cleanup, directory) => {
   while (rounds.length < FLOODS)
     rounds.push({ absent: await beside(0), within: await beside(1), flood: await beside(10) });
 
-  const compared = (percent: number, basis: "absent" | "within", goal = ""): string => {
+  const compared = (percent: number, basis: "absent" | "within"): string => {
     const ratios = rounds.map((round) => percentile(round.flood, percent) / percentile(round[basis], percent));
     const all = (["flood", basis] as const).map((side) => rounds.flatMap((round) => round[side]));
     const allMs = all.map((latenciesMs) => digits(percentile(latenciesMs, percent)));
-    return `${ratioOf(ratios)}${goal}; over all ${FLOODS} rounds ${allMs.join(" / ")} ms`;
+    return `${ratioOf(ratios)}; over all ${FLOODS} rounds ${allMs.join(" / ")} ms`;
   };
   return [
     {
       what: `p99 of four other callers' writes: one caller sends ten times its limit of ${LIMIT} a second / just its limit`,
-      value: compared(99, "within", ", goal 1.5"),
+      value: compared(99, "within"),
     },
     { what: "their p50", value: compared(50, "within") },
     { what: "their p99: it sends ten times its limit / nothing", value: compared(99, "absent") },

@@ -8,7 +8,7 @@ import type { Cleanup } from "../../test/support/cleanup.js";
 import { run, usageOf } from "../contenders/job.js";
 import { Restic } from "../contenders/restic.js";
 import { startSafefile } from "../contenders/safefile.js";
-import { LeftOutError, peer } from "../peers.js";
+import { LeftOutError } from "../peers.js";
 import type { Figure, Measure } from "./figure.js";
 
 const FILES = Number(process.env.SAFEFILE_BENCH_CAPTURED ?? 100_000);
@@ -75,17 +75,15 @@ async function probed(client: SafefileClient, work: Promise<unknown>): Promise<n
   return timesMs.sort((left, right) => left - right);
 }
 
-function compared(what: string, theirs: Cost, own: Cost, goal: number): Figure {
+function compared(what: string, theirs: Cost, own: Cost): Figure {
   const pair = (key: keyof Cost): string =>
-    `${theirs[key].toFixed(1)} / ${own[key].toFixed(1)} s = ${(theirs[key] / own[key]).toFixed(2)}`;
-  return { what, value: `${pair("seconds")}, goal ${goal.toFixed(1)}; processor ${pair("processorSeconds")}` };
+    `${own[key].toFixed(1)} / ${theirs[key].toFixed(1)} s = ${(own[key] / theirs[key]).toFixed(2)}`;
+  return { what, value: `${pair("seconds")}; processor ${pair("processorSeconds")}` };
 }
 
 async function realFiles(cleanup: Cleanup, directory: string): Promise<Figure[]> {
-  const binary = process.env.SAFEFILE_BENCH_RESTIC ?? (await peer("restic").catch((error: unknown) => error));
-  if (binary instanceof LeftOutError) return [{ what: "real files, beside restic", value: binary.message }];
-  if (typeof binary !== "string") throw binary;
-  const restic = new Restic(binary);
+  const restic = await Restic.installed();
+  if (restic instanceof LeftOutError) return [{ what: "real files, beside restic", value: restic.message }];
   const [tree, repository] = [path.join(directory, "volume/tree"), path.join(directory, "repository")];
   const { files, sizeBytes } = copyRealFiles(tree);
   const { client, timed, capture, peakMiB } = await startOn(cleanup, directory);
@@ -105,14 +103,15 @@ async function realFiles(cleanup: Cleanup, directory: string): Promise<Figure[]>
   const msAt = (share: number): string => timesMs[Math.floor(share * (timesMs.length - 1))]?.toFixed(0) ?? "-";
   return [
     { what: "real files", value: `${files.length.toLocaleString("en")}, ${(sizeBytes / 1e6).toFixed(0)} MB` },
-    compared("first restic backup / first capture, until all is packed", backup, first, 0.5),
-    compared("with 1 % changed: restic backup / capture", again, second, 1),
-    compared("that restic backup / a snapshot of the unchanged tree", again, snapshot, 1),
+    { what: "peer", value: restic.version },
+    compared("first capture, until all is packed / first restic backup", backup, first),
+    compared("with 1 % changed: capture / restic backup", again, second),
+    compared("a snapshot of the unchanged tree / that restic backup", again, snapshot),
     {
       what: "StatFile during the first capture: p50, p99, longest",
       value: `${[0.5, 0.99, 1].map(msAt).join(", ")} ms`,
     },
-    { what: "highest memory: restic / the replica", value: `${Math.round(backup.maxRssMiB)} / ${await peakMiB()} MiB` },
+    { what: "highest memory: the replica / restic", value: `${await peakMiB()} / ${Math.round(backup.maxRssMiB)} MiB` },
   ];
 }
 
@@ -129,7 +128,7 @@ async function manyFiles(cleanup: Cleanup, directory: string): Promise<Figure> {
   costs.push(await timed(capture));
   const times = costs.map((each) => `${each.seconds.toFixed(1)} s (processor ${each.processorSeconds.toFixed(1)} s)`);
   const what = `${MANY_FILES.toLocaleString("en")} small files: first capture, second with 1 % changed, highest memory`;
-  return { what, value: `${times.join(", ")}, ${await peakMiB()} MiB, goal below 400` };
+  return { what, value: `${times.join(", ")}, ${await peakMiB()} MiB` };
 }
 
 export const capture: Measure = async (cleanup, directory) => [

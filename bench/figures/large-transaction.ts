@@ -73,7 +73,7 @@ export const largeTransaction: Measure = async (cleanup, directory) => {
     ...figures,
     {
       what: "the same beside the `sync`",
-      value: `${digits(p99Ms)} ms; **${digits(p99Ms / alone.p99Ms)} ×**, goal 3; the slowest took ${digits(maxMs)} ms`,
+      value: `${digits(p99Ms)} ms; **${digits(p99Ms / alone.p99Ms)} ×**; the slowest took ${digits(maxMs)} ms`,
     },
   ];
 };

@@ -24,6 +24,6 @@ export const listing: Measure = async (cleanup, directory) => {
   const plain = await secondsOf("ls", "-l", `${volume}/many`);
   const ours = await secondsOf(process.execPath, COMMAND, "--address", `${replicas[0]?.address}`, "ls", "many");
   const what = `\`safefile ls\` of ${ENTRIES.toLocaleString("en")} files without a history, to \`ls -l\``;
-  const value = `${(plain / ours).toFixed(3)} × (${ours.toFixed(1)} s, ${plain.toFixed(1)} s)`;
+  const value = `${(ours / plain).toFixed(1)} × (${ours.toFixed(1)} s, ${plain.toFixed(1)} s)`;
   return [{ what, value }];
 };

@@ -14,7 +14,7 @@ import { bytesIn, type Figures, run, timed } from "../contenders/job.js";
 import { Restic } from "../contenders/restic.js";
 import { startSafefile, unary } from "../contenders/safefile.js";
 import { median, Worker } from "../load.js";
-import { LeftOutError, peer } from "../peers.js";
+import { LeftOutError } from "../peers.js";
 import { copyRealFiles } from "./capture.js";
 import type { Figure, Measure } from "./figure.js";
 
@@ -57,9 +57,8 @@ async function served<T>(
 }
 
 async function rebuilds(directory: string): Promise<Figure[]> {
-  const binary = process.env.SAFEFILE_BENCH_RESTIC ?? (await peer("restic").catch((error: unknown) => error));
-  if (binary instanceof LeftOutError) return [{ what: "real files, beside restic", value: binary.message }];
-  if (typeof binary !== "string") throw binary;
+  const restic = await Restic.installed();
+  if (restic instanceof LeftOutError) return [{ what: "real files, beside restic", value: restic.message }];
   const at = (name: string): string => path.join(directory, name);
   const { files, sizeBytes } = copyRealFiles(at("volume/tree"), FILES);
   const env = mirrorIn(directory);
@@ -67,7 +66,6 @@ async function rebuilds(directory: string): Promise<Figure[]> {
     await client.captures.run("");
     await mirrored(client);
   });
-  const restic = new Restic(binary);
   await restic.backup(at("volume/tree"), at("repository"));
   fs.rmSync(at("volume"), { recursive: true });
   const [theirs, own]: [Figures[], Figures[]] = [[], []];
@@ -93,19 +91,21 @@ async function rebuilds(directory: string): Promise<Figure[]> {
   }
   const of = (all: Figures[], key: keyof Figures): number => median(all.map((each) => each[key]));
   const pair = (key: "seconds" | "processorSeconds"): string =>
-    `${of(theirs, key).toFixed(1)} / ${of(own, key).toFixed(1)} s = ${median(own.map((each, round) => theirs[round]![key] / each[key])).toFixed(2)}`;
+    `${of(own, key).toFixed(1)} / ${of(theirs, key).toFixed(1)} s = ` +
+    median(own.map((each, round) => each[key] / theirs[round]![key])).toFixed(2);
   return [
+    { what: "peer", value: restic.version },
     {
       what: "real files; their mirror",
       value: `${files.length.toLocaleString("en")}, ${megabytes(sizeBytes)}; ${megabytes(await bytesIn(at("mirror")))}`,
     },
     {
-      what: "restic restore / rebuild from a directory, with the history; both until all is on the disk",
-      value: `${pair("seconds")}, goal 0.7; processor ${pair("processorSeconds")}`,
+      what: "rebuild from a directory, with the history / restic restore; both until all is on the disk",
+      value: `${pair("seconds")}; processor ${pair("processorSeconds")}`,
     },
     {
-      what: "highest memory: restic / the rebuild",
-      value: `${Math.round(of(theirs, "maxRssMiB"))} / ${Math.round(of(own, "maxRssMiB"))} MiB`,
+      what: "highest memory: the rebuild / restic",
+      value: `${Math.round(of(own, "maxRssMiB"))} / ${Math.round(of(theirs, "maxRssMiB"))} MiB`,
     },
   ];
 }
@@ -153,7 +153,7 @@ async function writes(directory: string): Promise<Figure[]> {
           own += await withMirror.turn();
           other += await without.turn();
         }
-        return `${Math.round(own / turns)} / ${Math.round(other / turns)} = ${(own / other).toFixed(2)}`;
+        return `${Math.round(own / turns)} / ${Math.round(other / turns)}: ${(other / own).toFixed(2)} × the time`;
       };
       await compare(WARM_MS);
       const early = await compare(EARLY_SHARE * WRITE_MS);
@@ -161,7 +161,7 @@ async function writes(directory: string): Promise<Figure[]> {
       return [
         {
           what: `${what}, for one \`compactMs\` of ${WRITE_MS / 1000} s`,
-          value: `${await compare(WRITE_MS)}, goal 0.9`,
+          value: await compare(WRITE_MS),
         },
         { what: "the same before that, while the replica without a mirror packs nothing", value: early },
       ];
@@ -192,7 +192,7 @@ async function requests(cleanup: Cleanup, directory: string): Promise<Figure[]> 
     return [
       {
         what: `requests to S3 of an idle volume with an audit trail, in ${REQUESTS_MS / 1000} s`,
-        value: `${idle}, goal 0`,
+        value: `${idle}`,
       },
       {
         what: `requests for each state, with a write a second, over ${states} states: PUT; GET and LIST`,

@@ -82,25 +82,20 @@ export const onePath: Measure = async (cleanup, base) => {
   for (let round = 0; round < ROUNDS; round++)
     for (const name of round % 2 === 0 ? names : names.toReversed()) found.get(name)?.push(await loads[name]());
 
-  const figure = (what: string, of: Name, to: Name, goal: number): Figure => {
+  const figure = (what: string, of: Name, to: Name): Figure => {
     const sides = [found.get(of) ?? [], found.get(to) ?? []];
     const [ours = [], theirs = []] = sides.map((side) => side.map(({ perSecond }) => perSecond));
     const p99Ms = sides.map((side) => digits(median(side.map(({ latenciesMs }) => percentile(latenciesMs, 99)))));
-    const ratio = ratioOf(ours.map((rate, round) => rate / (theirs[round] ?? Number.NaN)));
+    const ratio = ratioOf(ours.map((rate, round) => (theirs[round] ?? Number.NaN) / rate));
     const rates = `${digits(median(ours))} / ${digits(median(theirs))} a second`;
-    return { what, value: `${ratio}, goal ${goal}; ${rates}; p99 ${p99Ms.join(" / ")} ms` };
+    return { what, value: `${ratio} the time; ${rates}; p99 ${p99Ms.join(" / ")} ms` };
   };
   const many = `one path / ${PATHS.toLocaleString("en")} paths`;
   return [
-    figure(`${CALLERS} callers write 4 KiB: ${many}`, "writes", "writesMany", 1),
-    figure(`${CALLERS} callers append a line of ${LINE_BYTES} bytes: ${many}`, "appends", "appendsMany", 1),
-    figure("those writes to one path: through two replicas / one", "writesTwo", "writes", 0.7),
-    figure("those appends to one path: through two replicas / one", "appendsTwo", "appends", 0.7),
-    figure(
-      `appends of a line to a file of ${LARGE_BYTES / 1e6} MB: ${CALLERS} callers / one`,
-      "large",
-      "largeAlone",
-      8,
-    ),
+    figure(`${CALLERS} callers write 4 KiB: ${many}`, "writes", "writesMany"),
+    figure(`${CALLERS} callers append a line of ${LINE_BYTES} bytes: ${many}`, "appends", "appendsMany"),
+    figure("those writes to one path: through two replicas / one", "writesTwo", "writes"),
+    figure("those appends to one path: through two replicas / one", "appendsTwo", "appends"),
+    figure(`appends of a line to a file of ${LARGE_BYTES / 1e6} MB: ${CALLERS} callers / one`, "large", "largeAlone"),
   ];
 };

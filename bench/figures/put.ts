@@ -10,7 +10,6 @@ import type { Measure } from "./figure.js";
 
 const SIZE_MIB = 512;
 const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? 3);
-const GOAL = 2.2;
 
 /** The command with one large file, beside `dd`. An upload to ext4 writes each byte twice: live file and store. */
 export const putAndGet: Measure = async (cleanup, directory) => {
@@ -41,7 +40,7 @@ export const putAndGet: Measure = async (cleanup, directory) => {
   return [
     { what: `a new file of ${SIZE_MIB} MiB`, value: `medians of ${ROUNDS} rounds` },
     { what: "two `dd conv=fsync` at once", value: time("dd") },
-    { what: "`put`", value: `${time("put")}; **${digits(median(ratios))} ×** dd (${spread}), goal ${GOAL}` },
+    { what: "`put`", value: `${time("put")}; **${digits(median(ratios))} ×** dd (${spread})` },
     { what: "`get`", value: time("get") },
   ];
 };

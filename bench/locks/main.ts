@@ -6,6 +6,7 @@ import { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
 import { machine, publish } from "../results.js";
 import { Contender } from "./contender.js";
+import { peer } from "../peers.js";
 import { startEtcd } from "./etcd.js";
 import type { LockerName } from "./locker.js";
 import type { Findings } from "./record.js";
@@ -15,7 +16,7 @@ const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? 5);
 const MS = Number(process.env.SAFEFILE_BENCH_MS ?? 2_000);
 const STALL_RUNS = Number(process.env.SAFEFILE_BENCH_STALL_RUNS ?? 100);
 /** The path of the etcd program. Without it, the report has no rows for etcd. */
-const ETCD = process.env.SAFEFILE_BENCH_ETCD ?? "";
+const ETCD = process.env.SAFEFILE_BENCH_ETCD ?? (await peer("etcd").catch(() => ""));
 const SERVERS = 3;
 const LEASE_MS = 10_000;
 /**

@@ -47,11 +47,6 @@ export function tableOf({ title, columns, rows }: Group, ms: number): string {
     ];
     return `| ${cells.join(" | ")} |`;
   });
-  const heads = [
-    title,
-    "pairs a second",
-    "ratio of the first row to this one",
-    ...columns.map((column) => HEADS[column]),
-  ];
+  const heads = [title, "pairs a second", "time, in the first row's", ...columns.map((column) => HEADS[column])];
   return [`| ${heads.join(" | ")} |`, `|${heads.map(() => "---|").join("")}`, ...lines, ""].join("\n");
 }

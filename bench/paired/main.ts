@@ -4,7 +4,7 @@
  * `restore` gives the latency of other writers while a lost tree of FILES (8000) files is restored.
  */
 import { SafefileClient } from "@safefile/client";
-import { releasedVersion } from "../../test/redis/first-version.js";
+import { COMMITS, releasedVersion } from "../../test/redis/first-version.js";
 import { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
 import { startReplica } from "../../test/support/replica.js";
@@ -93,12 +93,13 @@ async function compareRestores(cleanup: Cleanup, sides: Pair<Side>): Promise<voi
 
 async function compare(cleanup: Cleanup): Promise<void> {
   const { AGAINST: against = "", WORKLOADS: workloads = "write,read,stat" } = process.env;
-  const isReleased = against === "0.1.0" || against === "0.2.0" || against === "0.3.0";
+  const isReleased = Object.hasOwn(COMMITS, against);
   const main = isReleased
-    ? await releasedVersion(cleanup, against)
+    ? await releasedVersion(cleanup, against as keyof typeof COMMITS)
     : against === "plain" && "bench/paired/plain-replica.js";
-  if (!main) throw new Error("AGAINST must be plain, 0.1.0, 0.2.0 or 0.3.0. A version needs the git history.");
-  const sides = await Promise.all([start(cleanup), start(cleanup, main)]);
+  if (!main) throw new Error(`AGAINST must be plain or one of ${Object.keys(COMMITS)}, which needs the git history.`);
+  // The other replica is not bundled, so neither is this one.
+  const sides = await Promise.all([start(cleanup, "services/main.js"), start(cleanup, main)]);
   console.log(`call, callers: this / ${against} = median ratio of the pairs (range)`);
   for (const workload of workloads.split(","))
     await (workload === "restore"

@@ -13,6 +13,8 @@ const DYING_MS = DEFAULTS.incarnationDeadMs + 2 * DEFAULTS.heartbeatMs;
 
 export interface Goal {
   readonly what: string;
+  /** The title of `found` in the results, which have figures and no verdicts. */
+  readonly subject: string;
   readonly found: string;
   /** Undefined if the run is too short to tell. */
   readonly isMet: boolean | undefined;
@@ -27,6 +29,7 @@ export interface Span {
 export function budgetGoal(highestMb: readonly number[]): Goal {
   const budgetMb = budgetBytesOf(DEFAULTS.memoryBytesMax) / 2 ** 20;
   return {
+    subject: `memory of the replicas, with a budget of ${budgetMb.toFixed(0)} MiB`,
     what: `no replica above its budget of ${budgetMb.toFixed(0)} MiB`,
     found: `the high-water marks are ${highestMb.map((mb) => mb.toFixed(0)).join(", ")} MiB`,
     isMet: highestMb.every((mb) => mb <= budgetMb),
@@ -44,6 +47,7 @@ export function growthGoal(usages: readonly Pick<Usage, "atMs" | "residentMb">[]
   };
   const [firstMb, secondMb] = [meanMb(warmMs, endMs / 2), meanMb(endMs / 2, endMs)];
   return {
+    subject: "memory of the steady replica",
     what: `the steady replica grows by less than ${GROWTH_MB_MAX} MiB`,
     found: `its mean is ${firstMb.toFixed(1)} MiB in the first half after the warm-up, and ${secondMb.toFixed(1)} MiB in the second`,
     isMet: warmMs < WARM_UP_MS ? undefined : secondMb - firstMb < GROWTH_MB_MAX,
@@ -62,6 +66,7 @@ export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Go
   const longest = (all: readonly number[]): string => `${Math.max(0, ...all).toLocaleString("en")} ms`;
   const slow = alone.filter((ms) => ms > SNAPSHOT_MS_MAX).length;
   return {
+    subject: `snapshots over ${SNAPSHOT_MS_MAX / 1_000} s, outside a kill and the ${DYING_MS / 1_000} s after it`,
     what: `no snapshot over ${SNAPSHOT_MS_MAX / 1_000} s, unless it meets a kill or the ${DYING_MS / 1_000} s after one`,
     found: `${slow} of ${alone.length} took longer, and the longest ${longest(alone)}; ${met.length} met a kill, and took up to ${longest(met)}`,
     isMet: alone.length === 0 ? undefined : slow === 0,
@@ -72,17 +77,15 @@ export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Go
 export function mirrorGoal(sentBytes: number, writtenBytes: number): Goal {
   const mib = (sizeBytes: number): string => `${(sizeBytes / 2 ** 20).toFixed(1)} MiB`;
   return {
+    subject: "traffic to the mirror",
     what: `the mirror gets at most ${SENT_FACTOR_MAX} times the bytes written`,
     found: `${mib(sentBytes)} sent for ${mib(writtenBytes)} written: ${(sentBytes / writtenBytes).toFixed(2)} times`,
     isMet: sentBytes <= SENT_FACTOR_MAX * writtenBytes,
   };
 }
 
-const verdictOf = ({ isMet }: Goal): string =>
-  isMet === undefined ? "needs a longer run" : isMet ? "**met**" : "**missed**";
-
 export const goalTable = (goals: readonly Goal[]): string[] => [
-  "| goal | found | |",
-  "|---|---|---|",
-  ...goals.map((goal) => `| ${goal.what} | ${goal.found} | ${verdictOf(goal)} |`),
+  "| | found |",
+  "|---|---|",
+  ...goals.map((goal) => `| ${goal.subject} | ${goal.found} |`),
 ];

@@ -10,24 +10,23 @@ export type PeerName = keyof typeof PEERS;
 interface Row {
   readonly title: string;
   readonly peer: PeerName;
-  /** The most time that it should take, as a multiple of the peer's. */
-  readonly goal?: number;
 }
 
 export const LARGE_BYTES = 400_000_000;
 export const EDIT_BYTES = 4096;
 
 export const ROWS = {
-  restore: { title: "`restore` of a lost tree", peer: "restore", goal: 2 },
-  to: { title: "`restore --to`", peer: "restore", goal: 2 },
-  get: { title: "`get -r` of a snapshot", peer: "restore", goal: 1.7 },
-  export: { title: "`export` of a snapshot", peer: "restore", goal: 1.7 },
-  sync: { title: "first `sync`", peer: "backup", goal: 3 },
-  mv: { title: "`mv`", peer: "backup", goal: 2.7 },
-  cp: { title: "`cp -r`", peer: "backup", goal: 2.7 },
-  deploy: { title: "`deploy`, one file changed", peer: "link", goal: 4 },
+  restore: { title: "`restore` of a lost tree", peer: "restore" },
+  to: { title: "`restore --to`", peer: "restore" },
+  get: { title: "`get -r` of a snapshot", peer: "restore" },
+  export: { title: "`export` of a snapshot", peer: "restore" },
+  sync: { title: "first `sync`", peer: "backup" },
+  mv: { title: "`mv`", peer: "backup" },
+  cp: { title: "`cp -r`", peer: "backup" },
+  deploy: { title: "`deploy`, one file changed", peer: "link" },
   capture: { title: "first `capture`", peer: "backup" },
-  large: { title: "snapshot of a file of 400 MB, 4 KiB changed", peer: "again", goal: 2.5 },
+  snapshot: { title: "first snapshot", peer: "backup" },
+  large: { title: "snapshot of a file of 400 MB, 4 KiB changed", peer: "again" },
 } as const satisfies Record<string, Row>;
 export type RowName = keyof typeof ROWS;
 
@@ -39,6 +38,8 @@ export interface Cost {
   /** Processor time. */
   readonly replicaSeconds: number;
   readonly commandSeconds: number;
+  /** The highest resident size of the replica meanwhile. */
+  readonly peakMiB: number;
 }
 
 /** The figures of one round. */

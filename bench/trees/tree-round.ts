@@ -3,13 +3,13 @@ import path from "node:path";
 import { run, timed } from "../contenders/job.js";
 import type { Restic } from "../contenders/restic.js";
 import type { RealTree } from "./real-tree.js";
-import { type Round, type RowName, rowOf } from "./rows.js";
-import { assertSame, type Served } from "./served.js";
+import { PEERS, type PeerName, type Round, type RowName, rowOf } from "./rows.js";
+import { assertSame, progressOf, type Served } from "./served.js";
 
 export interface Site {
   readonly served: Served;
-  readonly restic: Restic;
-  readonly tree: RealTree;
+  readonly restic: Restic | undefined;
+  readonly tree: Pick<RealTree, "write">;
   /** Beside the volume, on the same file system. */
   readonly scratch: string;
   readonly wanted: ReadonlySet<RowName>;
@@ -35,21 +35,11 @@ export class TreeRound implements Round, AsyncDisposable {
 
   async commands(): Promise<void> {
     const { name, source } = this;
-    const { served, wanted, tree } = this.site;
+    const { served, wanted } = this.site;
     const [top, snapshot] = [`${name}/tree`, ["--snapshot", name]];
-    const needsTree = this.wants("restore", "to", "get", "export", "mv", "cp");
-    const isSynced = wanted.has("sync") || (needsTree && !wanted.has("capture"));
-    if (isSynced) await this.time("sync", this.live("tree"), "sync", source, top);
-    if (isSynced && wanted.has("capture")) {
-      // With bytes of its own: those of the source are stored already.
-      tree.write(this.live("captured"), this.files);
-      await this.time("capture", undefined, "capture", `${name}/captured`);
-    } else if (wanted.has("capture")) {
-      await mkdir(this.live(""));
-      await run({ command: ["cp", "-r", source, this.live("tree")] });
-      await this.time("capture", undefined, "capture", top);
-    }
-    if (this.wants("restore", "to", "get", "export")) await served.run("snapshot", "create", top, name);
+    await this.store();
+    if (this.wants("restore", "to", "get", "export") && !wanted.has("snapshot"))
+      await served.run("snapshot", "create", top, name);
     if (wanted.has("get")) await this.time("get", this.local("got"), "get", "-r", ...snapshot, top, this.local("got"));
     if (wanted.has("export")) await this.export(top);
     const restore = ["restore", top, "--tree", ...snapshot];
@@ -67,16 +57,39 @@ export class TreeRound implements Round, AsyncDisposable {
     }
   }
 
+  /** The first wanted row stores the source as `tree`. Each other gets new bytes, which the store has not seen. */
+  private async store(): Promise<void> {
+    const { name } = this;
+    const rows = (["snapshot", "sync", "capture"] as const).filter((row) => this.wants(row));
+    if (rows.length === 0 && this.wants("restore", "to", "get", "export", "mv", "cp")) rows.push("sync");
+    for (const [at, row] of rows.entries()) {
+      const directory = at === 0 ? "tree" : row;
+      const top = `${name}/${directory}`;
+      if (row === "sync") {
+        const source = at === 0 ? this.source : this.local(row);
+        if (at > 0) this.site.tree.write(source, this.files);
+        await this.time(row, undefined, "sync", source, top);
+        await assertSame(source, this.live(directory));
+        continue;
+      }
+      await mkdir(this.live(""), { recursive: true });
+      if (at === 0) await run({ command: ["cp", "-r", this.source, this.live(directory)] });
+      else this.site.tree.write(this.live(directory), this.files);
+      await this.time(row, undefined, ...(row === "capture" ? [row, top] : [row, "create", top, name]));
+    }
+  }
+
   async peers(): Promise<void> {
     const { source, peerSeconds } = this;
     const { served, restic, wanted } = this.site;
     const peers = new Set([...wanted].map((row) => rowOf(row).peer));
     const repository = this.local("repository");
-    if (peers.has("backup") || peers.has("restore")) {
+    if (restic && (peers.has("backup") || peers.has("restore"))) {
       await served.settle();
       peerSeconds.backup = (await restic.backup(source, repository)).seconds;
     }
-    if (peers.has("restore")) peerSeconds.restore = (await restic.restore(repository, this.local("restored"))).seconds;
+    if (restic && peers.has("restore"))
+      peerSeconds.restore = (await restic.restore(repository, this.local("restored"))).seconds;
     if (peers.has("link")) {
       const [first, second] = [this.local("release-1"), this.local("release-2")];
       await run({ command: ["cp", "-a", source, first] });
@@ -85,6 +98,8 @@ export class TreeRound implements Round, AsyncDisposable {
       const command = ["rsync", "-a", `--link-dest=${first}`, `${source}/`, second] as const;
       peerSeconds.link = (await timed(0, { command, synced: second })).seconds;
     }
+    for (const [peer, seconds] of Object.entries(peerSeconds))
+      console.error(`${this.name}, ${PEERS[peer as PeerName]}: ${seconds.toFixed(2)} s`);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -101,7 +116,9 @@ export class TreeRound implements Round, AsyncDisposable {
 
   private async time(row: RowName, result: string | undefined, ...words: string[]): Promise<void> {
     await this.site.served.settle();
-    this.rows[row] = await this.site.served.run(...words);
+    const cost = await this.site.served.run(...words);
+    this.rows[row] = cost;
+    console.error(`${this.name}, ${row}: ${progressOf(cost, this.files)}`);
     if (result) await assertSame(this.source, result);
   }
 

@@ -2,8 +2,9 @@
 import { CASES, type Case, type RowName } from "../../bench/cases.js";
 import { overviewOf } from "../../bench/overview.js";
 import { cellOf } from "../../bench/report.js";
-import { originOf, sectionIn } from "../../bench/results.js";
+import { originOf, sectionIn, sectionsOf } from "../../bench/results.js";
 import type { Page } from "./page.js";
+import { treeFiguresOf } from "./tree-figures.js";
 
 const BEGIN = "<!-- Figures from bench/RESULTS.md, made by `make docs`. -->";
 const END = "<!-- End of the figures. -->";
@@ -15,6 +16,7 @@ function caseOf(start: string): Case {
 }
 
 const OVERWRITE = caseOf("Beside other servers");
+const VARIANTS = caseOf("Two replicas");
 const READ = caseOf("Read of 4 KiB");
 const LARGE = caseOf("Large files");
 
@@ -27,9 +29,12 @@ interface Row {
 }
 
 const SERVED = { of: OVERWRITE, ours: "Safefile with Redis", peers: ["etcd", "MinIO", "SeaweedFS filer"] } as const;
+const VARIANT = { of: VARIANTS, column: "overwrite, 64", peers: ["Safefile with Redis"] } as const;
 const ROWS: readonly Row[] = [
   { what: "overwrite of 4 KiB, 1 caller", column: "overwrite, 1", ...SERVED },
   { what: "the same, 64 callers", column: "overwrite, 64", ...SERVED },
+  { what: "the same at two replicas", ours: "two replicas", ...VARIANT },
+  { what: "the same, all traced", ours: "every call traced", ...VARIANT },
   { what: "new file of 4 KiB, 64 callers", column: "create, 64", ...SERVED },
   { what: "read of 4 KiB, 1 caller", of: READ, column: "1", peers: ["bare grpc-js", "hand loop"] },
   { what: "the same, 64 callers", of: READ, column: "64", peers: ["bare grpc-js", "hand loop"] },
@@ -37,14 +42,23 @@ const ROWS: readonly Row[] = [
   { what: "download of 1 GiB", of: LARGE, column: "download of 1 GiB", peers: ["bare grpc-js"] },
 ];
 
+/** A server's name with the version that the notes below its table give: the number, or the date of the release. */
+function withVersion(section: string, name: string): string {
+  const note = section.split("\n").find((line) => line.startsWith(`- ${name}: `));
+  const version = /\d{4}-\d\d-\d\d|\d+(\.\d+)+/.exec(note ?? "")?.[0];
+  return version ? `${name} ${version}` : name;
+}
+
 function summaryOf(results: string): string {
-  const rows = ROWS.map(({ what, of, column, ours = "Safefile", peers }) => {
-    const section = sectionIn(results, of.title);
+  const rows = ROWS.flatMap(({ what, of, column, ours = "Safefile", peers }) => {
+    const section = sectionsOf(results).find((each) => each.startsWith(`## ${of.title}\n`));
+    if (!section) return [];
     const own = cellOf(section, ours, column);
     if (!own) throw new Error(`"${of.title}" in RESULTS.md has no figure of ${ours} for ${column}`);
     const theirs = peers.flatMap((name) => {
       const cell = cellOf(section, name, column);
-      return cell ? [`${name} ${cell.rate}`] : [];
+      const shown = of === VARIANTS ? "one replica, untraced" : withVersion(section, name);
+      return cell ? [`${shown}: ${cell.rate}`] : [];
     });
     // One large transfer has no spread of latencies.
     const [rate, latency] = of === LARGE ? [`${own.rate} MB`, ""] : [own.rate, own.latency];
@@ -55,17 +69,18 @@ function summaryOf(results: string): string {
 }
 
 const HEADLINE: readonly (readonly [RowName, string])[] = [
-  ["Safefile with Redis", "Safefile with its Redis: plain files with versions, flushed"],
-  ["etcd", "etcd: keys with versions, flushed"],
-  ["MinIO", "MinIO: objects with versions; flushes the content, not its name"],
-  ["SeaweedFS filer", "SeaweedFS's filer: no versions; flushes the content, not its name"],
+  ["Safefile with Redis", "plain files with versions, flushed"],
+  ["etcd", "keys with versions, flushed"],
+  ["MinIO", "objects with versions; flushes the content, not its name"],
+  ["SeaweedFS filer", "no versions; flushes the content, not its name"],
 ];
 
 function headlineOf(section: string): string {
   const { version, cores } = originOf(section);
   const rows = HEADLINE.flatMap(([name, what]) => {
     const [one, many] = ["overwrite, 1", "overwrite, 64"].map((column) => cellOf(section, name, column));
-    return one && many ? [`| ${what} | ${one.rate} | ${many.rate} | ${many.latency} | ${many.processor} |`] : [];
+    const title = `${withVersion(section, name)}: ${what}`;
+    return one && many ? [`| ${title} | ${one.rate} | ${many.rate} | ${many.latency} | ${many.processor} |`] : [];
   });
   return [
     `Overwrites of 4 KiB a second on ext4, measured with version ${version} on ${cores} cores that callers and server share:`,
@@ -74,45 +89,6 @@ function headlineOf(section: string): string {
     "|---|---|---|---|---|",
     ...rows,
   ].join("\n");
-}
-
-const rowsOf = (section: string): string[][] =>
-  section
-    .split("\n")
-    .filter((line) => line.startsWith("|"))
-    .map((line) => line.split("|").slice(1, -1));
-
-/** The table of whole trees without its goals, and without the columns behind them, which serve a profile. */
-function treesOf(section: string): string {
-  const { version, cores } = originOf(section);
-  const rows = rowsOf(section);
-  const goal = rows[0]!.findIndex((title) => title.trim() === "goal");
-  const lines = rows.map((cells) => `|${cells.slice(0, goal < 0 ? undefined : goal).join("|")}|`);
-  const files = /[\d,]+(?= (?:real )?files)/.exec(section)?.[0];
-  const origin = `Measured with version ${version} on ${cores} cores${files ? `, on a tree of ${files} real files` : ""}:`;
-  return [origin, "", ...lines].join("\n").replace(/, goal [\d.]+/g, "");
-}
-
-/** What the manual calls it, the section, and the start of a row with "restic's time / Safefile's time". */
-const BESIDE_RESTIC = [
-  ["first capture", "Capture", "first restic backup"],
-  ["capture with 1 % changed", "Capture", "with 1 % changed"],
-  ["rebuild from a mirror in a directory", "Mirror", "restic restore / rebuild"],
-] as const;
-
-function capturesOf(results: string): string {
-  const rows = BESIDE_RESTIC.map(([what, title, start]) => {
-    const section = sectionIn(results, title);
-    const found = (begin: string, pattern: RegExp): RegExpExecArray => {
-      const match = pattern.exec(rowsOf(section).find(([name]) => name!.trim().startsWith(begin))?.[1] ?? "");
-      if (!match) throw new Error(`"${title}" in RESULTS.md has no row "${begin}" with ${pattern}`);
-      return match;
-    };
-    const [, restic, own] = found(start, /([\d.]+) \/ ([\d.]+) s/);
-    const [, files, size] = found("real files", /([\d,]+), ([\d,]+ MB)/);
-    return `| ${what} | ${files} files, ${size} | ${own} s | ${restic} s | ${originOf(section).version} |`;
-  });
-  return ["| work | tree | Safefile | restic | version |", "|---|---|---|---|---|", ...rows].join("\n");
 }
 
 /** The whole texts of the README, its chart and the performance page. `read` gives a file of the repository. */
@@ -126,10 +102,9 @@ export function figurePages(read: (file: string) => string): Page[] {
     const parts = places.map((place, at) => `\n\n${figures[at]}\n\n${place.slice(place.indexOf(END))}`);
     return { path: file, text: [before, ...parts].join(BEGIN) };
   };
-  const trees = `${treesOf(sectionIn(results, "Trees"))}\n\n${capturesOf(results)}`;
   return [
     filled("README.md", headlineOf(overwrites)),
-    filled("docs/performance.md", summaryOf(results), trees),
+    filled("docs/performance.md", summaryOf(results), treeFiguresOf(results)),
     { path: "bench/overview.svg", text: overviewOf(OVERWRITE, overwrites) },
   ];
 }

@@ -21,12 +21,12 @@ const rounds = (...rates: number[]): Findings[] => rates.map((perSecond) => ({ p
 test("a ratio is the median of the ratios of all rounds, not the ratio of two medians", () => {
   const found: Found = new Map([
     ["hand loop", [rounds(100, 10, 40), rounds(10, 10, 10)]],
-    // The ratio of the medians would be 4 in the first column. Round by round the ratios are 1, 20 and 1.5.
+    // The ratio of the medians would be 0.4 in the first column. Round by round the ratios are 1, 0.05 and 0.667.
     ["Safefile", [rounds(100, 200, 60), rounds(20, 10, 40)]],
   ]);
   const lines = tableOf(each, found).split("\n");
   const row = lines.find((line) => line.startsWith("| Safefile |"));
-  assert.match(row ?? "", /\*\*1\.50 ×\*\* \(1\.00–20\.0\)<br>100<br>1\.00 \/ 2\.00 ms/);
+  assert.match(row ?? "", /\*\*0\.667 ×\*\* \(0\.0500–1\.00\)<br>100<br>1\.00 \/ 2\.00 ms/);
 });
 
 test("a contender that did not run has a dash, and no figure is read for it", () => {

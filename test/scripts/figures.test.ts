@@ -17,16 +17,16 @@ test("a new measurement reaches the README, its chart and the performance page, 
     ["Safefile with Redis", rates(201, 202, 7_203, 204)],
     ["etcd", rates(301, 302, 303, 304)],
   ]);
-  const section = `## ${overwrite.title}\n\n${machine()}.\n\n${tableOf(overwrite, found)}`;
+  const section = `## ${overwrite.title}\n\n${machine()}.\n\n${tableOf(overwrite, found)}\n- etcd: Version: 9.8.7`;
   const pages = figurePages((file) => (file === "bench/RESULTS.md" ? withSection(read(file), section) : read(file)));
   const [readme = "", performance = "", chart = ""] = pages.map(({ text }) => text);
 
   assert.match(readme, /\| 201 \| 7,203 \| 3\.00 \/ 4\.00 ms \|/);
   assert.ok(readme.includes(`measured with version ${VERSION} `));
   assert.doesNotMatch(readme, /\| MinIO/);
-  assert.ok(performance.includes(`| 7,203 | 3.00 / 4.00 ms | etcd 303; SeaweedFS filer 103 | ${VERSION} |`));
-  assert.match(performance, /^\| first capture \| [\d,]+ files, [\d,]+ MB \| [\d.]+ s \| [\d.]+ s \|/m);
-  assert.doesNotMatch(performance, /goal/);
+  assert.ok(performance.includes(`| 7,203 | 3.00 / 4.00 ms | etcd 9.8.7: 303; SeaweedFS filer: 103 | ${VERSION} |`));
+  assert.match(readme, /\| etcd 9\.8\.7: /);
+  assert.doesNotMatch(performance + read("bench/RESULTS.md"), /goal/);
   const ticks = [...chart.matchAll(/"middle" class="quiet">([^<]*)</g)].map(([, text]) => text);
   assert.deepEqual(ticks, ["1", "16", "64"]);
   assert.match(chart, />8,000</);
