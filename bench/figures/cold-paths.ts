@@ -38,11 +38,11 @@ export async function coldBesideHot(client: SafefileClient, count: number, round
     }
     pairs.shift();
     const [cold, hot] = [0, 1].map((side) => median(pairs.map((pair) => pair[side] ?? 0)).toFixed(0));
-    const ratios = pairs.map(([left, right]) => left / right);
+    const ratios = pairs.map(([left, right]) => right / left);
     const [middle, least, most] = [median(ratios), Math.min(...ratios), Math.max(...ratios)].map((x) => x.toFixed(2));
     figures.unshift({
       what: `overwrites of 4 KiB a second, ${callers} at once: cold / hot`,
-      value: `${cold} / ${hot} = ${middle} (${least} to ${most})`,
+      value: `${cold} / ${hot}: ${middle} × the time (${least} to ${most})`,
     });
   }
   return figures;
