@@ -46,9 +46,6 @@ const MEMORY = `## Memory
 is *room*: 261 MiB by default, and at least a quarter of the budget. Calls may draw seven eighths of the room, as a [scarce place](#shares-of-scarce-places). Background work draws without asking.
 Caches get half of what both leave, and at least a sixteenth of the room. A cache below 256 KiB is not counted: many live only as long as one read.
 
-While the setting is unset, a call on a very large tree takes what exceeds half of the memory for calls from the *headroom*. That lies between the budget and the least of the cgroup's limit,
-half of the host's memory and V8's limit for the heap.
-
 The figures are estimates, so the *governor* also measures the process. It lets the heap grow only by what is left of the budget. From three quarters on,
 freed memory goes back to the system every second. From nine tenths on, it halves the caches and collects the heap at once.
 

@@ -5,7 +5,7 @@ export const replicaSettings = {
   memoryBytesMax: optionalNumber(
     256 * MiB,
     1024 * 1024 * MiB,
-    "The most resident memory of a replica; in a smaller cgroup, nine tenths of the cgroup's limit. Near it, caches shrink, and large calls wait or are refused. All other limits apply within it. Unset, it is 512 MiB, and only the restore, import, export or purge of a very large tree takes more.",
+    "The most resident memory of a replica; in a smaller cgroup, nine tenths of the cgroup's limit. Near it, caches shrink, and large calls wait or are refused. All other limits apply within it. Unset, it is 512 MiB.",
   ),
   heartbeatMs: number(2_000, 50, 60_000, "Interval between two heartbeats of a replica."),
   incarnationDeadMs: number(

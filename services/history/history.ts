@@ -256,7 +256,7 @@ export class History {
         await run.compact();
       };
       const retire = (hashes: readonly PathHash[]) => this.retire(hashes, signal);
-      const purge = new Purge(this.dependencies, run, { settle, retire }, target);
+      await using purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
   }

@@ -30,11 +30,6 @@ export class Budget {
   /** Set by the governor: whether the process is near its limit, and the time of the last look. */
   isTight = false;
   nowMs = 0;
-  /**
-   * What the host has beyond a budget that nobody has set, and how much of that is in use. A default must not be what
-   * keeps a large tree from being restored.
-   */
-  readonly headroom = { bytesMax: 0, usedBytes: 0 };
   /** V8 ends the process at this size. It is below the budget only where Node was started without `heapLimitFor`. */
   heapBytesMax = Number.POSITIVE_INFINITY;
   private workBytes = 0;
@@ -44,11 +39,6 @@ export class Budget {
   private readonly collected = new FinalizationRegistry<WeakRef<Shrinking>>((cache) => this.caches.delete(cache));
 
   constructor(public bytesMax: number) {}
-
-  /** The resident size to which the governor holds the process now. */
-  get limitBytes(): number {
-    return this.bytesMax + this.headroom.usedBytes / PLANNED;
-  }
 
   /** What work and caches may take together. */
   get roomBytes(): number {

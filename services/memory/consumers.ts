@@ -62,12 +62,9 @@ export const CACHES = {
 
 export interface WorkKind extends Consumer {
   readonly atLimit: string;
-  /** Nothing but the size of a tree bounds it, so it may use the headroom (budget.ts). */
-  readonly isUnbounded?: boolean;
 }
 
 const refused = { atLimit: "is refused" } as const;
-const unbounded = { atLimit: "uses the headroom, and is then refused", isUnbounded: true } as const;
 const waits = { atLimit: "waits up to 30 s, and is then refused" } as const;
 
 /** The buffers and tables of calls and jobs. They are a scarce place, of which each identity has a share (access/shares.ts). */
@@ -78,16 +75,16 @@ export const CALLS = {
   downloads: { what: "a download of more than 64 KiB", unit: "call", unitBytes: 400 * KIB, ...waits },
   diffs: { what: "a large diff", unit: "byte of its sides, and of 4 MiB more", unitBytes: 3, ...refused },
   treePaths: { what: "a large transaction", unit: "path", unitBytes: 720, ...refused },
-  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 900, ...unbounded },
-  imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...unbounded },
+  plans: { what: "the plan of a restore, undo or import", unit: "path", unitBytes: 900, ...refused },
+  imports: { what: "an archive that is being received", unit: "entry", unitBytes: 200, ...refused },
   exports: {
     what: "an export, also for `get -r`",
-    unit: "entry, and 8 more for each of the first 1,024",
-    unitBytes: 600,
-    ...unbounded,
+    unit: "byte that has not spilled",
+    unitBytes: 1,
+    ...refused,
   },
   usage: { what: "the answer of `du`", unit: "row", unitBytes: 300, ...refused },
-  purges: { what: "a purge", unit: "revision", unitBytes: 400, ...unbounded },
+  purges: { what: "a purge", unit: "byte that has not spilled", unitBytes: 1, ...refused },
 } as const satisfies Record<string, WorkKind>;
 
 /** Background work is never refused and never waits for memory, because calls may be waiting for it. */

@@ -6,7 +6,6 @@
  *     from 3/4 on   the budget is tight: freed memory goes back to the system every second
  *     from 9/10 on  the caches are halved, and the heap is collected at once
  */
-import { totalmem } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { type Budget, MEMORY_BYTES_DEFAULT, PLANNED } from "./budget.js";
 import { cgroupLimitBytes } from "./cgroup.js";
@@ -50,14 +49,14 @@ export class Governor {
     const { rss, heapUsed, external } = runtime.usage();
     const nowMs = runtime.nowMs();
     budget.nowMs = nowMs;
-    budget.isTight = rss > TIGHT * budget.limitBytes;
+    budget.isTight = rss > TIGHT * budget.bytesMax;
     // V8 applies this at its next collection, to what survives. That is no more than the heap and its buffers hold now.
-    const steps = Math.floor((100 * (PLANNED * budget.limitBytes - rss)) / (heapUsed + external) / GROWTH.step);
+    const steps = Math.floor((100 * (PLANNED * budget.bytesMax - rss)) / (heapUsed + external) / GROWTH.step);
     const percent = Math.min(GROWTH.max, Math.max(GROWTH.min, steps * GROWTH.step));
     if (percent !== this.percent) runtime.letHeapGrow(percent);
     this.percent = percent;
 
-    const isFull = rss > PLANNED * budget.limitBytes && nowMs >= this.restsUntilMs;
+    const isFull = rss > PLANNED * budget.bytesMax && nowMs >= this.restsUntilMs;
     budget.fitCaches(isFull ? 1 / 2 : 1);
     if (isFull) {
       runtime.collect();
@@ -74,8 +73,6 @@ export class Governor {
 export function governorOf(budget: Budget, memoryBytesMax: number | undefined, trim: Runtime["trim"]): Governor {
   budget.bytesMax = budgetBytesOf(memoryBytesMax);
   budget.heapBytesMax = getHeapStatistics().heap_size_limit;
-  const ceilingBytes = budgetBytesOf(memoryBytesMax ?? Math.min(totalmem() / 2, budget.heapBytesMax));
-  budget.headroom.bytesMax = Math.max(0, Math.floor(PLANNED * (ceilingBytes - budget.bytesMax)));
   return new Governor(budget, {
     usage: () => process.memoryUsage(),
     nowMs: () => performance.now(),

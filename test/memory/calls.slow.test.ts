@@ -5,6 +5,7 @@ import type { SafefileError } from "@safefile/client";
 import { drawFor } from "../../services/access/call-memory.js";
 import { OWN_WORK, type Permit } from "../../services/access/shares.js";
 import { memory } from "../../services/memory/budget.js";
+import { CALLS } from "../../services/memory/consumers.js";
 import { governorOf } from "../../services/memory/governor.js";
 import { TREE_PATHS_MAX } from "../../services/model/large-change.js";
 import { until } from "../../services/model/waiting.js";
@@ -44,19 +45,13 @@ test("I14: an identity that has taken all memory for calls does not shut out ano
   using _some = drawFor(other, "writes", MIB);
 });
 
-test("a restore that the default budget does not hold uses the headroom, and a budget that was set refuses it", () => {
-  const PATHS = 400_000;
-  governorOf(memory, undefined, () => undefined);
-  {
-    using _restore = drawFor(OWN_WORK, "plans", PATHS);
-    using _other = drawFor(OWN_WORK, "writes", memory.callBytesMax / 3);
-    assert(memory.limitBytes > memory.bytesMax + 200 * MIB);
-    assert.throws(() => drawFor(OWN_WORK, "writes", 2 * memory.callBytesMax), TOO_LARGE);
-    assert.throws(() => drawFor(OWN_WORK, "plans", 10_000 * PATHS), TOO_LARGE);
+test("I14: no kind of call exceeds the budget, whether that is set or not", () => {
+  for (const setting of [undefined, 512 * MIB]) {
+    governorOf(memory, setting, () => undefined);
+    for (const name of Object.keys(CALLS) as (keyof typeof CALLS)[])
+      assert.throws(() => drawFor(OWN_WORK, name, memory.roomBytes / CALLS[name].unitBytes), TOO_LARGE, name);
   }
-  assert.deepEqual([memory.limitBytes, memory.freeBytes], [memory.bytesMax, memory.roomBytes]);
-  governorOf(memory, 512 * MIB, () => undefined);
-  assert.throws(() => drawFor(OWN_WORK, "plans", PATHS), TOO_LARGE);
+  assert.equal(memory.freeBytes, memory.roomBytes);
 });
 
 test("I14: at a replica's limit a diff is refused, an upload waits for its turn, and small calls go on", async (t) => {

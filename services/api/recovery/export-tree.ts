@@ -26,8 +26,9 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         });
       const { allowIncomplete } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
-      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, onSize: drawn.resize };
-      yield* reading.archive(named, await exports.open(wanted, signal), { signal });
+      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete };
+      await using archive = await exports.open(wanted, signal, drawn.resize);
+      yield* reading.archive(named, archive, { signal });
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

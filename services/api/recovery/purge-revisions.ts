@@ -65,6 +65,7 @@ export const purgeRevisions =
         ...(hidden > 0 ? ["Revisions remain at paths that you may not read."] : []),
       ],
       ...(mirror && { mirrorLeaveTime: timestampFromMs(mirror.leaveMs) }),
-      truncated: isTruncated || removed.length < ranges.length || remaining.length < left.length,
+      truncated:
+        isTruncated || purged.hasMoreRemaining || removed.length < ranges.length || remaining.length < left.length,
     };
   };

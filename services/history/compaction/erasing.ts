@@ -1,8 +1,11 @@
+import { memory } from "../../memory/budget.js";
 import type { FilePath } from "../../model/path.js";
 import { leavesNothing } from "../../model/record.js";
+import type { Items } from "../../model/sequences.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isFull } from "../../volume/spending.js";
+import { Spill } from "../../volume/spill/spill.js";
 import { Offer } from "../coordination/offer.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { lapseOf } from "../manifest/deleted.js";
@@ -15,6 +18,7 @@ import { livesOn } from "../retention/move-links.js";
 import type { Removals } from "../retention/removals.js";
 import type { Expired } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
+import { byPack } from "./by-pack.js";
 import { Forgetting, type Lapse, type Needs } from "./forgetting.js";
 import { type Rewrite, rewrite } from "./rewrite.js";
 import { noRoomFor, type Run } from "./steps.js";
@@ -80,7 +84,12 @@ export class Erasing {
   }
 
   /** Forgets those of these paths that are cold, and that `lapse` still lets go. */
-  async forget(heads: readonly HeadEntry[], lapse: Lapse, needs: Needs = needsDeleted, thrift?: Thrift): Promise<void> {
+  async forget(
+    heads: readonly Pick<HeadEntry, "path" | "timeMs">[],
+    lapse: Lapse,
+    needs: Needs = needsDeleted,
+    thrift?: Thrift,
+  ): Promise<void> {
     const { run } = this;
     const failures: unknown[] = [];
     const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
@@ -139,16 +148,22 @@ export class Erasing {
    * Removes packed revisions, one pack at a time. `find` names them by a manifest. None may be the newest of its path, and
    * a barrier must have passed that began after its successor had committed: then no journal builds on it (H11).
    */
-  async remove(find: (manifest: Manifest) => Promise<readonly Expired[]>, keepers?: Rewrite["keepers"]): Promise<void> {
+  async remove(find: (manifest: Manifest) => Promise<Items<Expired>>, keepers?: Rewrite["keepers"]): Promise<void> {
     const { dependencies, run } = this;
     const { throttle, nowMs } = run;
     await run.withRetries(async () => {
       const first = await run.manifest();
+      using drawn = memory.draw("purges", 0);
+      await using spill = new Spill(dependencies.volume, drawn.resize);
       // Heirs come first, or a lender would hand its bytes to a revision that goes next.
-      const going = (await run.under(first, find(first))).toSorted((left, right) => right.fromMs - left.fromMs);
+      const going = await run.under(
+        first,
+        find(first).then((found) => byPack(spill, found)),
+      );
       const successors = new Map<string, string>();
-      for (let [name, expired] of Map.groupBy(going, ({ pack }) => pack))
+      for (let [name, list] of going)
         await run.steps.run(async () => {
+          const expired = await Array.fromAsync(list);
           while (successors.has(name)) name = successors.get(name) as string;
           const manifest = await run.manifest();
           const sources = manifest.packs.filter((pack) => pack.name === name);

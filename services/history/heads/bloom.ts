@@ -16,13 +16,19 @@ export function hashOf(key: string): number {
 const bitOf = (hash: number, probe: number, filter: Uint8Array): number =>
   ((hash + Math.imul(probe, (hash >>> 17) | (hash << 15))) >>> 0) % (8 * filter.length);
 
+export const emptyFilter = (keys: number): Buffer =>
+  Buffer.alloc(Math.max(8, Math.ceil((keys * BITS_PER_KEY) / 8)) | 1);
+
+export function addToFilter(filter: Uint8Array, hash: number): void {
+  for (let probe = 0; probe < PROBES; probe++) {
+    const bit = bitOf(hash, probe, filter);
+    filter[bit >>> 3]! |= 1 << (bit & 7);
+  }
+}
+
 export function filterOf(hashes: readonly number[]): Buffer {
-  const filter = Buffer.alloc(Math.max(8, Math.ceil((hashes.length * BITS_PER_KEY) / 8)) | 1);
-  for (const hash of hashes)
-    for (let probe = 0; probe < PROBES; probe++) {
-      const bit = bitOf(hash, probe, filter);
-      filter[bit >>> 3]! |= 1 << (bit & 7);
-    }
+  const filter = emptyFilter(hashes.length);
+  for (const hash of hashes) addToFilter(filter, hash);
   return filter;
 }
 

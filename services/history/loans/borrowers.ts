@@ -92,8 +92,10 @@ export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly 
   let found: RevisionId[] = [];
   const look = async (other: RevisionId): Promise<void> => {
     if (seen.has(keyOf(other))) return;
+    if (!own.has(keyOf(other)) && !(await layouts.at(other)).runs.some(isShared)) return;
+    // Only holders are remembered, since the packs may have millions of other revisions.
     seen.add(keyOf(other));
-    if (own.has(keyOf(other)) || (await layouts.at(other)).runs.some(isShared)) found.push(other);
+    found.push(other);
   };
   for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
     for await (const { id: other } of revisionsIn(packs, pack, true)) await look(other);

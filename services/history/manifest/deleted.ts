@@ -10,7 +10,7 @@ export const forgetMsOf = (policy: Policy | undefined, { type, timeMs }: HeadEnt
   policy?.deletedMs && type === "nothing" ? timeMs + policy.deletedMs : NEVER_MS;
 
 /** Tells whether a pin or a hold of `manifest` needs any revision of a deleted path. */
-export function needOf({ pins, holds }: Manifest): (head: HeadEntry) => boolean {
+export function needOf({ pins, holds }: Manifest): (head: Pick<HeadEntry, "path" | "timeMs">) => boolean {
   const pinned = new Set(pins.map(({ path }) => path));
   return ({ path, timeMs }) =>
     pinned.has(path) || holds.some((hold) => isWithin(path, hold.path) && timeMs >= hold.timeMs);

@@ -1,76 +1,130 @@
-/** The packed revisions that have the content of a purged one, or were made of it. */
-import { keyOf, type RevisionId } from "../../model/loan.js";
+import { byText } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
+import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";
+import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
+import { addToFilter, emptyFilter, hashOf, mayHold } from "../heads/bloom.js";
 import type { PackedPath } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
 import { sieveOf } from "../packs/stored-path.js";
 import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
-import type { Named } from "./selection.js";
+import { byRevision, type Named, type Numbered, sortKeyOf } from "./selection.js";
 
 /** Each pass reads the records of all packs. What lies further away is found by the purge of those on the way. */
 const PASSES_MAX = 4;
+/** With more digests and paths, the sieve would let most records pass. */
+const SIEVED_MAX = 50_000;
 
-export interface Copies {
-  readonly same: readonly RevisionId[];
-  /** Made of the content by appends and patches, and the copies of those. Only a large one borrows, so loans miss some. */
-  readonly derived: readonly RevisionId[];
-  /** Whether a pack that may have more is damaged. */
-  readonly isDoubtful: boolean;
-}
-
-interface Seen extends RevisionId {
+interface Seen extends Numbered {
   readonly digest: string | undefined;
   readonly isEdit: boolean;
 }
 
-/** `named` need not be in the packs any more. It reads the whole store, so its task gives way meanwhile. */
-export async function copiesOf(
-  archive: Archive,
-  named: readonly Omit<Named, "reason">[],
-  containing: readonly Named[] = [],
-): Promise<Copies> {
-  const holders = new Map<string, Seen>();
-  for (const { operation, path, revision, digest } of named)
-    if (digest) holders.set(keyOf({ path, revision }), { operation, path, revision, digest, isEdit: false });
-  // A pass replaces those that the packs still have.
-  const given = new Set(holders.values());
-  const own = new Set([...given].map(({ digest }) => digest));
-  for (const each of containing) holders.set(keyOf(each), { ...each, isEdit: false });
-  let isDoubtful = false;
-  const onDamage = (): void => {
-    isDoubtful = true;
-  };
-  for (let [pass, searched] = [0, 0]; pass < PASSES_MAX; pass++) {
-    const digests = new Set([...holders.values()].flatMap(({ digest }) => digest ?? []));
-    const byPath = Map.groupBy(holders.values(), ({ path }) => path);
-    if (digests.size + byPath.size === searched) break;
-    searched = digests.size + byPath.size;
-    const sieve = sieveOf(byPath.keys(), digests);
-    for await (const stored of archive.storedPaths(onDamage)) {
-      await giveWay();
-      for (const seen of stored.mayMatch(sieve) ? revisionsIn(stored.decode()) : []) {
-        if (seen.digest && digests.has(seen.digest)) holders.set(keyOf(seen), seen);
-        byPath.get(seen.path)?.push(seen);
-      }
-    }
-    addEdits(byPath, holders);
-  }
-  const found = [...holders.values()].filter((each) => !given.has(each));
-  const { same = [], derived = [] } = Object.groupBy(found, ({ digest }) => (own.has(digest) ? "same" : "derived"));
-  return { same, derived, isDoubtful };
+type Relation = "SAME_CONTENT" | "SHARED_BYTES";
+
+interface Holder extends Numbered {
+  /** Undefined for a named revision that no pass has found in the packs. */
+  readonly reason?: Relation;
 }
 
-/** Adds the edits that follow a holder, also across revisions that retention has removed. */
-function addEdits(byPath: ReadonlyMap<FilePath, Seen[]>, holders: Map<string, Seen>): void {
-  for (const revisions of byPath.values()) {
-    let holds = false;
-    for (const each of revisions.sort((left, right) => left.revision - right.revision)) {
-      if (holds && each.isEdit && each.digest && !holders.has(keyOf(each))) holders.set(keyOf(each), each);
-      holds = holders.has(keyOf(each));
+/**
+ * Finds the packed revisions that have the content of a purged one, or were made of it by appends and patches. Only a
+ * large edit is stored as a delta, so the tables of deltas miss some.
+ *
+ * It computes a closure: a revision is a holder if it has the digest of a holder, or is an edit that follows one. Each
+ * pass joins all packed records with the digests and paths of the holders so far. Neither side need fit into memory:
+ * a Bloom filter selects candidates, which are sorted, so that the exact lookups read each spilled page once.
+ */
+export class CopySearch {
+  /** Whether a pack that may have more is damaged. */
+  isDoubtful = false;
+  private readonly holders: SpillMap<string, Holder>;
+  private readonly digests: SpillMap<string, Relation>;
+  private readonly paths: SpillSet<FilePath>;
+
+  constructor(
+    private readonly archive: Archive,
+    private readonly spill: Spill,
+  ) {
+    this.holders = spill.map();
+    this.digests = spill.map();
+    this.paths = spill.set();
+  }
+
+  /** `named` need not be in the packs any more. It reads the whole store, so its task gives way meanwhile. */
+  async *run(named: Items<Named>, containing: Items<Named>): AsyncGenerator<Required<Holder>> {
+    for await (const each of containing) await this.add(each, "SHARED_BYTES");
+    await this.addDigests(containing, "SHARED_BYTES");
+    for await (const each of named) if (each.digest) await this.add(each);
+    await this.addDigests(named, "SAME_CONTENT");
+    for (let pass = 0, searched = 0; pass < PASSES_MAX && searched < this.keyCount; pass++) {
+      searched = this.keyCount;
+      using byDigest = this.spill.list<Seen>((left, right) => byText(left.digest!, right.digest!));
+      using byPath = this.spill.list<Seen>(byRevision);
+      for await (const [, { path, revision }] of this.holders)
+        await byPath.push({ path, revision, digest: undefined, isEdit: false });
+      await this.scan(byDigest, byPath);
+      await this.addCopies(byDigest);
+      await this.addDigests(this.addEdits(byPath), "SHARED_BYTES");
     }
+    for await (const [, { reason, ...id }] of this.holders) if (reason) yield { ...id, reason };
+  }
+
+  private get keyCount(): number {
+    return this.digests.size + this.paths.size;
+  }
+
+  private async scan(byDigest: SpillList<Seen>, byPath: SpillList<Seen>): Promise<void> {
+    const { paths, digests } = this;
+    const filter = emptyFilter(this.keyCount);
+    for (const keys of [paths.keys(), digests.keys()]) for await (const key of keys) addToFilter(filter, hashOf(key));
+    const sieve =
+      this.keyCount <= SIEVED_MAX &&
+      sieveOf(await Array.fromAsync(paths.keys()), await Array.fromAsync(digests.keys()));
+    const onDamage = (): void => {
+      this.isDoubtful = true;
+    };
+    for await (const stored of this.archive.storedPaths(onDamage)) {
+      await giveWay();
+      for (const seen of !sieve || stored.mayMatch(sieve) ? revisionsIn(stored.decode()) : []) {
+        if (seen.digest && mayHold(filter, hashOf(seen.digest))) await byDigest.push(seen);
+        // `addEdits` needs all revisions of a path, and the sieve promises that only for its own paths.
+        if (mayHold(filter, hashOf(seen.path)) && (!sieve || (await paths.has(seen.path))))
+          await byPath.push(seen.isEdit ? seen : { ...seen, digest: undefined });
+      }
+    }
+  }
+
+  private async addCopies(candidates: Items<Seen>): Promise<void> {
+    using copies = this.spill.list<Holder>(byRevision);
+    for await (const { path, revision, digest } of candidates) {
+      const reason = await this.digests.get(digest!);
+      if (reason) await copies.push({ path, revision, reason });
+    }
+    for await (const copy of copies) await this.add(copy, copy.reason);
+  }
+
+  /** Adds and yields the edits that follow a holder, also across revisions that retention has removed. */
+  private async *addEdits(revisions: Items<Seen>): AsyncGenerator<Seen> {
+    let holdingPath: FilePath | undefined;
+    for await (const each of revisions) {
+      if (await this.holders.has(sortKeyOf(each))) holdingPath = each.path;
+      else if (holdingPath === each.path && each.isEdit && each.digest) {
+        await this.add(each, "SHARED_BYTES");
+        yield each;
+      } else holdingPath = undefined;
+    }
+  }
+
+  private async add({ path, revision }: Numbered, reason?: Relation): Promise<void> {
+    await this.holders.set(sortKeyOf({ path, revision }), { path, revision, ...(reason && { reason }) });
+    await this.paths.add(path);
+  }
+
+  private async addDigests(revisions: Items<Pick<Seen, "digest">>, reason: Relation): Promise<void> {
+    await this.digests.setAll(mapped(revisions, ({ digest }) => (digest ? ([digest, reason] as const) : undefined)));
   }
 }
 
@@ -82,7 +136,7 @@ function* revisionsIn({ changes }: PackedPath): Generator<Seen> {
       const content = contentAt(change, revision);
       const isEdit = revision === change.revision && (kind === "APPEND" || kind === "PATCH" || kind === "ATTRIBUTES");
       const digest = content?.sizeBytes ? asKey(content.sha256) : undefined;
-      yield { operation: record.operation, path, revision, digest, isEdit };
+      yield { path, revision, digest, isEdit };
     }
   }
 }

@@ -1,11 +1,13 @@
 import type { RevisionId } from "../../model/loan.js";
 import { contentAt } from "../../model/record.js";
+import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import type { Spill } from "../../volume/spill/spill.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { changeIn } from "../packs/packed-change.js";
-import type { Named } from "./selection.js";
+import { byRevision, type Named } from "./selection.js";
 
 /** Of a larger content, only the beginning is searched for. */
 const SEARCHED_BYTES_MAX = 64 * 1024;
@@ -17,7 +19,7 @@ const READ_BYTES_MAX = 1024 ** 3;
 type Parts = Pick<HistoryDependencies, "archive" | "store">;
 
 export interface LaterHolders {
-  readonly found: readonly Named[];
+  readonly found: Items<Named>;
   /** How many later revisions were not searched, because of the limit or of damage. */
   readonly unsearched: number;
 }
@@ -26,16 +28,24 @@ export interface LaterHolders {
  * The later revisions of a file that contain the content of `purged`. No record tells that when another program has
  * added to the file, or a client has written it anew. So this reads them, and must come before the removal.
  */
-export async function laterHoldersOf(parts: Parts, purged: Named, all: readonly Named[]): Promise<LaterHolders> {
-  const later = all.filter(({ revision, sizeBytes }) => revision > purged.revision && sizeBytes > purged.sizeBytes);
+export async function laterHoldersOf(
+  parts: Parts,
+  spill: Spill,
+  purged: Named,
+  all: Items<Named>,
+): Promise<LaterHolders> {
+  const larger = mapped(all, (each) =>
+    each.revision > purged.revision && each.sizeBytes > purged.sizeBytes ? each : undefined,
+  );
+  using later = await spill.listOf<Named>(larger, byRevision);
   const wanted = later.length > 0 && (await beginningOf(parts, purged).catch(unlessDamaged));
   if (!wanted) return { found: [], unsearched: later.length };
   const budget = { leftBytes: READ_BYTES_MAX };
-  const found: Named[] = [];
+  const found = spill.list<Named>();
   let unsearched = 0;
-  for (const each of later.sort((left, right) => left.revision - right.revision)) {
+  for await (const each of later) {
     const holds = await contains(chunksOf(parts, each), wanted, budget).catch(unlessDamaged);
-    if (holds) found.push(each);
+    if (holds) await found.push(each);
     if (holds === undefined) unsearched += 1;
   }
   return { found, unsearched };

@@ -12,7 +12,8 @@ import { changeIn } from "../packs/packed-change.js";
 import { protectionOf } from "../retention/retention.js";
 import { joined, lackingAlso } from "../snapshots/captured-states.js";
 import { sharesOf } from "../store/pack-shares.js";
-import { type Named, select } from "./selection.js";
+import { REVISION_BYTES } from "./purge-memory.js";
+import { type Named, Selection } from "./selection.js";
 
 /** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
 const RECORD_BYTES = 256;
@@ -87,15 +88,15 @@ export class StoredDrops {
   private async unprotected(manifest: Manifest, heads: readonly HeadEntry[], wanted: readonly Wanted[]) {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
     const isProtected = protectionOf(this.keepers(manifest));
-    // `select` would index all pins anew for each path.
-    const unpinned = { ...manifest, pins: [] };
+    // The selection would index all pins anew for each path.
+    const selection = new Selection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];
     for (const head of heads) {
       const target = { path: head.path, revision: 0, isRecursive: false };
-      const { named } = await select(this.dependencies, unpinned, target, [head], this.run.throttle);
-      for (const each of named)
-        if (operations.get(keyOf(each)) === each.operation && !isProtected(each)) drawn.resize(found.push(each));
+      for await (const each of selection.of(target, [head]))
+        if (operations.get(keyOf(each)) === each.operation && !isProtected(each))
+          drawn.resize(REVISION_BYTES * found.push(each));
     }
     return found;
   }

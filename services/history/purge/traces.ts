@@ -1,10 +1,12 @@
 /** Where the contents of purged revisions may still be. */
 import { isIncarnationId } from "../../model/operation.js";
+import type { Items } from "../../model/sequences.js";
 import { segmentName, segmentOf } from "../../storage/journal/position.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { inEachRoot, shownName } from "../../volume/history-root.js";
+import type { SpillMap } from "../../volume/spill/spill.js";
 import { recordsIn } from "../compaction/redundancy.js";
 import { isErasedDraft } from "../compaction/rewrite-draft.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -36,12 +38,18 @@ async function objectsOf({ volume }: HistoryDependencies): Promise<{ name: strin
  * The objects that have the size of one of these contents. If one outlasts a barrier, a change that failed could not
  * remove it, and no sweep does while its replica runs.
  */
-export async function suspectsOf(dependencies: HistoryDependencies, named: readonly Named[]): Promise<Set<string>> {
+export async function suspectsOf(dependencies: HistoryDependencies, named: Items<Named>): Promise<Set<string>> {
   const { volume } = dependencies;
-  const sizes = new Set(named.flatMap(({ digest, sizeBytes }) => (digest ? sizeBytes : [])));
-  const suspects = new Set<string>();
+  const objects: { name: string; sizeBytes: number | undefined }[] = [];
   for (const { name } of await objectsOf(dependencies))
-    if (sizes.has((await volume.stat(volume.control(name)))?.sizeBytes ?? 0)) suspects.add(name);
+    objects.push({ name, sizeBytes: (await volume.stat(volume.control(name)))?.sizeBytes });
+  const bySize = Map.groupBy(objects, ({ sizeBytes }) => sizeBytes);
+  const suspects = new Set<string>();
+  for await (const { digest, sizeBytes } of bySize.size > 0 ? named : []) {
+    if (!digest) continue;
+    for (const { name } of bySize.get(sizeBytes) ?? []) suspects.add(name);
+    bySize.delete(sizeBytes);
+  }
   return suspects;
 }
 
@@ -53,12 +61,12 @@ export async function leftoversOf(
   dependencies: HistoryDependencies,
   manifest: Manifest,
   generation: number,
-  gone: readonly Named[],
+  /** Those of the removed revisions. */
+  operations: SpillMap<string, true>,
   suspects: ReadonlySet<string>,
 ): Promise<string[]> {
   const { volume } = dependencies;
   const list = async (directory: string) => (await volume.list(volume.control(directory))) ?? [];
-  const operations = new Set(gone.map(({ operation }) => operation));
   const listed = new Set(manifest.packs.map(({ name }) => name));
   const names: string[] = [];
   for (const name of await list(PACKS_DIRECTORY))
@@ -66,7 +74,7 @@ export async function leftoversOf(
       names.push(`${PACKS_DIRECTORY}/${name}`);
   for (const { name, object } of await objectsOf(dependencies)) {
     const owner = ownerOf(object);
-    const mayHold = suspects.has(name) || (owner && operations.has(owner.operation));
+    const mayHold = suspects.has(name) || (owner && (await operations.has(owner.operation)));
     if (mayHold && !(await isLoose(dependencies, manifest, object))) names.push(name);
   }
   for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId))
@@ -74,7 +82,7 @@ export async function leftoversOf(
       if (segment > (manifest.journals[incarnation]?.at.segment ?? 0)) continue;
       try {
         for await (const { operation } of recordsIn(volume, incarnation, segment))
-          if (operations.has(operation)) names.push(segmentName(incarnation, segment));
+          if (await operations.has(operation)) names.push(segmentName(incarnation, segment));
       } catch (error) {
         if (!isDamage(error)) throw error;
         names.push(segmentName(incarnation, segment));

@@ -1,16 +1,9 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
-import { WINDOW } from "../../history/store/window.js";
-import { eachOf } from "../../model/each.js";
-import {
-  byText,
-  forEachInSlices,
-  mapInSlices,
-  setInSlices,
-  sortedByInSlices,
-  sortedInSlices,
-} from "../../model/event-loop.js";
+import { BATCH } from "../../model/batches.js";
+import { batchesOf, eachOf } from "../../model/each.js";
+import { hasContent } from "../../model/link.js";
 import type { OperationId } from "../../model/operation.js";
-import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin } from "../../model/path.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { Warnings } from "../../model/warnings.js";
 import type { PastParts } from "../../past/dependencies.js";
@@ -19,16 +12,14 @@ import { isUnknown, type PastPath, PastTree, WRITTEN_LATER } from "../../past/pa
 import { rightsOf } from "../../past/stored-rights.js";
 import type { Point } from "../../read/query/timeline.js";
 import { isDenied } from "../../volume/denied.js";
+import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
-import { withoutCovered } from "../waves.js";
 import { ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";
 import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
 
 const PARALLEL = 16;
-/** An entry of the window counts so many times more, for its record and for contents that are read ahead. */
-const WINDOW_WEIGHT = 8;
 const READ_BY_ALL = 0o444;
 
 export interface ExportRequest {
@@ -40,8 +31,6 @@ export interface ExportRequest {
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly allowIncomplete: boolean;
-  /** Hears how many entries are in memory, and throws if they are too many. */
-  readonly onSize?: (count: number) => void;
 }
 
 /** What the selection has seen of a revision, if it has read its record. */
@@ -50,19 +39,21 @@ interface Found {
   readonly archivedBytes?: number | undefined;
 }
 
-interface Selected extends Found {
-  readonly target: FilePath;
-  readonly source: SourceRevision;
-}
-
 /** Where an entry comes from. Contents and attributes of all files would not fit into memory (I14). */
-export type Planned = { readonly path: FilePath; readonly hardLinkId?: string | undefined } & (
+export type Planned = {
+  readonly path: FilePath;
+  readonly hardLinkId?: string | undefined;
+  readonly isUnsteady?: true | undefined;
+} & (
   | ({ readonly from: "revision"; readonly revision: number } & Found)
   | { readonly from: "live"; readonly stamp: string }
   | { readonly from: "directory"; readonly entry: WrittenEntry }
 );
 
-/** Selects the entries of one export. */
+/**
+ * Selects the entries of one export. The past comes in the order of listings, each directory right before all below it.
+ * So the ancestors of the current path are all that has to be in memory.
+ */
 export class ExportPlan {
   readonly warnings = new Warnings();
   readonly unsteady = new UnsteadyFiles();
@@ -76,43 +67,74 @@ export class ExportPlan {
     this.past = new PastTree(parts, request.point, false);
   }
 
-  /** Returns the entries, each directory right before its content. */
-  async select(): Promise<Planned[]> {
-    const { path: tree, include } = this.request;
-    const planned = new Map<FilePath, Planned>();
-    await forEachInSlices(await withoutCovered(await this.sources()), (each) =>
-      planned.set(each.target, this.plan(each.source, each)),
-    );
-    const parents = await setInSlices(planned.keys(), (path) =>
-      ancestorsOf(path).filter((parent) => parent.length >= tree.length && !planned.has(parent)),
-    );
-    await eachOf(parents, PARALLEL, async (path) => {
-      this.signal.throwIfAborted();
-      const source = await this.past.parentAt(path);
-      if (source) planned.set(path, this.plan(source));
-    });
-    if (planned.size === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
+  /** Yields the entries, each directory right before its content. */
+  async *select(spill: Spill): AsyncGenerator<Planned> {
+    const { path: tree, archivedPath = tree, include } = this.request;
+    using found = spill.list<Planned>();
+    using superseded = spill.set<FilePath>();
+    await this.find(found, superseded);
+    if (found.length === 0 && this.warnings.sentences.length === 0 && (tree !== "" || include.length > 0))
       throw new PathNotFoundError({ path: tree || "." });
-    const keys = await sortedInSlices(await mapInSlices(planned.keys(), (path) => path.replaceAll("/", "\0")), byText);
-    return await mapInSlices(keys, (key) => planned.get(key.replaceAll("\0", "/") as FilePath) as Planned);
+    for await (const batch of batchesOf(this.withParents(found, superseded), BATCH)) {
+      this.signal.throwIfAborted();
+      const parents = new Map<FilePath, Planned>();
+      await eachOf(
+        batch.filter((each) => typeof each === "string"),
+        PARALLEL,
+        async (path) => {
+          const source = await this.past.parentAt(path);
+          if (source) parents.set(path, this.plan(source));
+        },
+      );
+      for (const each of batch) {
+        const planned = typeof each === "string" ? parents.get(each) : each;
+        if (planned?.isUnsteady) this.unsteady.add(archivedPath + planned.path.slice(tree.length));
+        if (planned) yield planned;
+      }
+    }
   }
 
-  private async sources(): Promise<Selected[]> {
-    const sources: Selected[] = [];
-    const missing: PastPath[] = [];
+  /**
+   * If another program has replaced a file by a directory unnoticed, or the reverse, the past has both the file and
+   * paths below it. Only the newer side is exported. `superseded` gets the files that are the older side.
+   */
+  private async find(planned: SpillList<Planned>, superseded: SpillSet<FilePath>): Promise<void> {
+    let filesAbove: SourceRevision[] = [];
+    let missing = 0;
     for await (const batch of this.past.within({ ...this.request, tree: true }, () => this.signal.throwIfAborted())) {
       for (const found of batch) {
         const each = found.live ? await this.ifReadable(found) : found;
         const { held } = each;
-        if (held.is === "content") sources.push(selectedOf(each, held.source));
-        if (held.is === "content" ? held.isDoubtful : held.is !== "nothing") missing.push(each);
+        if (held.is === "content" ? held.isDoubtful : held.is !== "nothing") {
+          missing += 1;
+          this.leaveOut(each);
+        }
+        if (held.is !== "content") continue;
+        const { source } = held;
+        filesAbove = filesAbove.filter(({ path }) => isBelow(source.path, path));
+        for (const file of filesAbove) if (file.timeMs < source.timeMs) await superseded.add(file.path);
+        if (hasContent(source.type)) filesAbove.push(source);
+        await planned.push(this.plan(source, foundOf(each, source)));
       }
-      if (sources.length + missing.length > ENTRIES_MAX)
+      if (planned.length + missing > ENTRIES_MAX)
         throw new LimitExceededError({ field: "path", limit: `${ENTRIES_MAX} files and directories in one archive` });
-      this.request.onSize?.(sources.length + missing.length + WINDOW_WEIGHT * Math.min(sources.length, WINDOW));
     }
-    await forEachInSlices(await sortedByInSlices(missing, ({ path }) => path), (each) => this.leaveOut(each));
-    return sources;
+  }
+
+  /** Yields the entries that stay, each after the paths of its ancestors that have not come yet. */
+  private async *withParents(
+    found: SpillList<Planned>,
+    superseded: SpillSet<FilePath>,
+  ): AsyncGenerator<Planned | FilePath> {
+    let last: Planned | undefined;
+    for await (const each of found) {
+      if (last && last.from !== "directory" && isBelow(each.path, last.path)) continue;
+      if (superseded.size > 0 && (await superseded.has(each.path))) continue;
+      for (const parent of ancestorsOf(each.path).reverse())
+        if (parent.length >= this.request.path.length && !(last && isWithin(last.path, parent))) yield parent;
+      yield each;
+      last = each;
+    }
   }
 
   /** A live file that the service may not read must be known before the size of the archive is. */
@@ -132,13 +154,11 @@ export class ExportPlan {
   }
 
   private plan(source: SourceRevision, { operation, archivedBytes }: Found = {}): Planned {
-    const { type, path, revision, stamp, hardLinkId } = source;
-    const { path: tree, archivedPath = tree } = this.request;
-    if (source.isUnsteady) this.unsteady.add((archivedPath + path.slice(tree.length)) as FilePath);
+    const { type, path, revision, stamp, hardLinkId, isUnsteady } = source;
     if (type !== "directory")
       return stamp
-        ? { path, hardLinkId, from: "live", stamp }
-        : { path, hardLinkId, from: "revision", revision, operation, archivedBytes };
+        ? { path, hardLinkId, isUnsteady, from: "live", stamp }
+        : { path, hardLinkId, isUnsteady, from: "revision", revision, operation, archivedBytes };
     const rights = rightsOf(source.rights);
     const owner = rights?.owner ?? volumeUser();
     const mtimeNs = source.mtimeNs ?? BigInt(Math.floor(this.request.point?.timeMs ?? 0)) * 1_000_000n;
@@ -161,9 +181,9 @@ export class ExportPlan {
   }
 }
 
-function selectedOf({ path, live, revision }: PastPath, source: SourceRevision): Selected {
-  // Which name of a file gets its content is known only once all are sorted.
+function foundOf({ live, revision }: PastPath, source: SourceRevision): Found {
+  // Which name of a file gets its content is known only once all are selected.
   const isSized = revision?.content && revision.revision === source.revision && !source.hardLinkId;
   const archivedBytes = isSized ? archivedBytesOf(storedEntry(revision)) : undefined;
-  return { target: path, source, operation: source.operation ?? live?.operation, archivedBytes };
+  return { operation: source.operation ?? live?.operation, archivedBytes };
 }

@@ -2,14 +2,15 @@ import { BackupVersionError } from "../../errors/index.js";
 import { readWindow, WINDOW, type WindowChange } from "../../history/store/window.js";
 import { mapBatches } from "../../model/batches.js";
 import { allOf, batchesOf } from "../../model/each.js";
-import { filterInSlices, forEachInSlices } from "../../model/event-loop.js";
 import type { FilePath } from "../../model/path.js";
+import type { Items } from "../../model/sequences.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { noteOn } from "../../past/lacking.js";
 import { liveFile } from "../../past/live-file.js";
 import { readRevision } from "../../past/side.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { Store } from "../../storage/objects/store.js";
+import { Spill } from "../../volume/spill/spill.js";
 import { ExportOvertakenError } from "./errors.js";
 import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
@@ -19,8 +20,10 @@ import { hardLinkEntry, linkEntry, storedEntry } from "./written-entries.js";
 const PARALLEL = 16;
 /** Contents up to this size are read with their batch, so that their trips to the volume overlap. */
 const AHEAD_BYTES_MAX = 64 * 1024;
+/** What an entry of the window takes, with its record and its share of the contents that are read ahead. */
+const WINDOW_ENTRY_BYTES = 4_800;
 
-export interface Export {
+export interface Export extends AsyncDisposable {
   readonly sizeBytes: number;
   readonly warnings: string[];
   readonly pointNote: string;
@@ -28,63 +31,78 @@ export interface Export {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** By a further name of a file: the name that has the content. */
-type FirstNames = ReadonlyMap<FilePath, FilePath>;
+/** An entry with what only the whole archive decides. */
+interface Placed {
+  readonly planned: Planned;
+  /** For a further name of a file: the name that has the content. */
+  readonly firstName: FilePath | undefined;
+  /** What it takes of the archive; 0 until that is known. */
+  archivedBytes: number;
+}
 
 /** Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read. */
 export class Exports {
   constructor(private readonly parts: PastParts & { readonly store: Store }) {}
 
-  async open(request: ExportRequest, signal: AbortSignal): Promise<Export> {
+  /** `onHeld` hears how many bytes are in memory, and throws if they are too many. */
+  async open(request: ExportRequest, signal: AbortSignal, onHeld: (bytes: number) => void): Promise<Export> {
+    await using onFailure = new AsyncDisposableStack();
+    const held = { spillBytes: 0, windowBytes: 0 };
+    const hold = (now: Partial<typeof held>): void => {
+      Object.assign(held, now);
+      onHeld(held.spillBytes + held.windowBytes);
+    };
+    const spill = onFailure.use(new Spill(this.parts.volume, (spillBytes) => hold({ spillBytes })));
     const plan = new ExportPlan(this.parts, request, signal);
-    const planned = await plan.select();
-    const firstNames = await firstNamesIn(planned);
     const { path: tree, archivedPath = tree } = request;
     const nameOf = (path: string) => (archivedPath + path.slice(tree.length)) as FilePath;
     const renamed = (entry: WrittenEntry): WrittenEntry =>
       archivedPath === tree
         ? entry
         : { ...entry, path: nameOf(entry.path), ...(entry.hardLinkOf && { hardLinkOf: nameOf(entry.hardLinkOf) }) };
-    // The size of a header depends on the length of its path.
-    const plannedBytesOf = (each: Planned): number | undefined =>
-      each.from === "revision" && archivedPath === tree ? each.archivedBytes : undefined;
-    const sizes = new Map<string, number>();
-    const unsized = await filterInSlices(planned, (each) => !plannedBytesOf(each));
-    for await (const entries of this.entriesOf(unsized, firstNames, signal, async (entry) => entry))
-      for (const entry of entries) sizes.set(entry.path, archivedBytesOf(renamed(entry)));
+    const measure = async (entry: WrittenEntry, each: Placed): Promise<WrittenEntry> => {
+      each.archivedBytes = archivedBytesOf(renamed(entry));
+      return entry;
+    };
+    const all = spill.list<Placed>();
     let sizeBytes = END_BYTES;
-    const sizeOf = (each: Planned): number => plannedBytesOf(each) ?? sizes.get(each.path)!;
-    await forEachInSlices(planned, (each) => (sizeBytes += sizeOf(each)));
+    for await (const window of batchesOf(placed(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
+      if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
+      const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
+      for await (const _measured of this.entriesOf(unsized, signal, measure));
+      for (const each of window) sizeBytes += each.archivedBytes;
+      await all.pushAll(window);
+    }
     // The size of the archive has been announced. Attributes could change it within one tick of the clock.
-    const ready = (found: WrittenEntry, each: Planned): Promise<WrittenEntry> => {
+    const ready = (found: WrittenEntry, { planned, archivedBytes }: Placed): Promise<WrittenEntry> => {
       const entry = renamed(found);
-      if (each.from === "live" && archivedBytesOf(entry) !== sizeOf(each))
-        throw new ExportOvertakenError({ path: each.path });
+      if (planned.from === "live" && archivedBytesOf(entry) !== archivedBytes)
+        throw new ExportOvertakenError({ path: planned.path });
       return readAhead(entry);
     };
+    const kept = onFailure.move();
     return {
+      [Symbol.asyncDispose]: () => kept.disposeAsync(),
       sizeBytes,
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
       pointNote: noteOn(request.point),
-      chunks: writeTar(this.entriesOf(planned, firstNames, signal, ready)),
+      chunks: writeTar(this.entriesOf(all, signal, ready)),
     };
   }
 
   /** Yields the entries in batches, each as `ready` returns it. */
   private async *entriesOf(
-    planned: readonly Planned[],
-    firstNames: FirstNames,
+    all: Items<Placed>,
     signal: AbortSignal,
-    ready: (entry: WrittenEntry, each: Planned) => Promise<WrittenEntry>,
+    ready: (entry: WrittenEntry, each: Placed) => Promise<WrittenEntry>,
   ): AsyncGenerator<WrittenEntry[]> {
-    const one = async (each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> => {
-      const entry = await this.entryOf(each, change);
-      const first = firstNames.get(each.path);
+    const one = async (each: Placed, change: WindowChange | undefined): Promise<WrittenEntry> => {
+      const entry = await this.entryOf(each.planned, change);
+      const first = each.firstName;
       return await ready(first ? hardLinkEntry(entry, first) : entry, each);
     };
-    for (let from = 0; from < planned.length; from += WINDOW) {
-      const window = planned.slice(from, from + WINDOW);
+    for await (const window of batchesOf(all, WINDOW)) {
       const changes = await readWindow(this.parts.archive, window.map(revisionIdOf));
       yield* mapBatches(batchesOf(window.keys(), PARALLEL), async (batch) => {
         signal.throwIfAborted();
@@ -111,19 +129,20 @@ export class Exports {
   }
 }
 
-const revisionIdOf = (each: Planned) =>
+const revisionIdOf = ({ planned: each }: Placed) =>
   each.from === "revision" && each.operation
     ? { operation: each.operation, path: each.path, revision: each.revision }
     : undefined;
 
-async function firstNamesIn(planned: readonly Planned[]): Promise<FirstNames> {
-  const [byId, byName] = [new Map<string, FilePath>(), new Map<FilePath, FilePath>()];
-  await forEachInSlices(planned, ({ path, hardLinkId }) => {
-    const first = hardLinkId && byId.get(hardLinkId);
-    if (first) byName.set(path, first);
-    else if (hardLinkId) byId.set(hardLinkId, path);
-  });
-  return byName;
+async function* placed(all: Items<Planned>, spill: Spill, isRenamed: boolean): AsyncGenerator<Placed> {
+  using firstNames = spill.map<string, FilePath>();
+  for await (const planned of all) {
+    const { path, hardLinkId } = planned;
+    const firstName = hardLinkId ? await firstNames.update(hardLinkId, (first) => first ?? path) : undefined;
+    // The size of a header depends on the length of its path.
+    const archivedBytes = planned.from === "revision" && !isRenamed ? (planned.archivedBytes ?? 0) : 0;
+    yield { planned, firstName, archivedBytes };
+  }
 }
 
 /** After a failure the content is read again at its turn, so that the archive has all entries before it. */

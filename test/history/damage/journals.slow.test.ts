@@ -7,6 +7,7 @@ import { ManagedPaths } from "../../../services/past/managed-paths.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
 import { objectNameOf } from "../../../services/storage/objects/store.js";
+import { Spill } from "../../../services/volume/spill/spill.js";
 import { flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
 import { prune, textOf, upTo } from "../kept.js";
@@ -198,10 +199,11 @@ test("I18: an export names the file whose revision is lost, and takes the others
   const parts = { ...core, managed, timeline: new Timeline(core.revisions) };
   const request = { path: "" as const, point: { timeMs, askedMs: Date.now() }, include: [], exclude: [] };
   const planOf = (allowIncomplete: boolean) => new ExportPlan(parts, { ...request, allowIncomplete }, t.signal);
-  await assert.rejects(planOf(false).select(), /Revision 2 of a is lost/);
+  await using spill = new Spill(core.volume);
+  await assert.rejects(planOf(false).select(spill).next(), /Revision 2 of a is lost/);
   const plan = planOf(true);
   assert.deepEqual(
-    (await plan.select()).map((each) => [each.path, each.from === "revision" && each.revision]),
+    (await Array.fromAsync(plan.select(spill))).map((each) => [each.path, each.from === "revision" && each.revision]),
     [["b", 2]],
   );
   assert.match(String(plan.warnings.sentences), /^a had a revision then that is lost/);

@@ -1,0 +1,43 @@
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
+import { byRevision, type Named, type Numbered } from "./selection.js";
+
+/** About as many as an answer has room for. */
+const LISTED_MAX = 100_000;
+
+export interface Remaining extends Numbered {
+  readonly reason: NonNullable<Named["reason"]> | "IN_USE" | "SAME_CONTENT" | "SHARED_BYTES";
+  /** For a named revision: the snapshots that have it. */
+  readonly snapshots: readonly string[];
+}
+
+/** Collects the revisions that still hold a purged content. The first note on a revision counts. */
+export class RemainingList {
+  private readonly notes: SpillList<Remaining | Numbered>;
+
+  constructor(spill: Spill) {
+    this.notes = spill.list<Remaining | Numbered>(byRevision);
+  }
+
+  async add({ path, revision }: Numbered, reason: Remaining["reason"], snapshots: readonly string[] = []) {
+    await this.notes.push({ path, revision, reason, snapshots });
+  }
+
+  /** Notes that a revision is removed, or would be. */
+  async exclude({ path, revision }: Numbered): Promise<void> {
+    await this.notes.push({ path, revision });
+  }
+
+  /** The first ones by path and revision. */
+  async list(): Promise<{ remaining: Remaining[]; hasMoreRemaining: boolean }> {
+    const remaining: Remaining[] = [];
+    let last: Numbered | undefined;
+    for await (const note of this.notes) {
+      if (last && byRevision(last, note) === 0) continue;
+      last = note;
+      if (!("reason" in note)) continue;
+      if (remaining.length === LISTED_MAX) return { remaining, hasMoreRemaining: true };
+      remaining.push(note);
+    }
+    return { remaining, hasMoreRemaining: false };
+  }
+}

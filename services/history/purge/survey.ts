@@ -1,0 +1,72 @@
+import { flattened, type Items, mapped } from "../../model/sequences.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
+import { byPack } from "../compaction/by-pack.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { holdersOf } from "../loans/borrowers.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type LaterHolders, laterHoldersOf } from "./later-holders.js";
+import { partsOf } from "./purge-memory.js";
+import { type Deleted, type Named, type Numbered, type PurgeHead, type PurgeTarget, Selection } from "./selection.js";
+
+/** `holdersOf` keeps the location of each chunk. Those of so many bytes take about the memory of a revision. */
+const LOCATED_BYTES = 128 * 1024;
+
+/** What a purge has to find out before it removes anything. */
+export class Survey implements Disposable {
+  /** In the order of the heads. */
+  readonly named: SpillList<Named>;
+  readonly deleted: SpillList<Deleted>;
+  /** The revisions that share stored bytes with those that go. Some may go themselves, or come twice. */
+  readonly sharers: SpillList<Numbered>;
+  readonly selection: Selection;
+  later: LaterHolders = { found: [], unsearched: 0 };
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly spill: Spill,
+    private readonly manifest: Manifest,
+    private readonly throttle: Throttle,
+  ) {
+    this.named = spill.list();
+    this.deleted = spill.list();
+    this.sharers = spill.list();
+    this.selection = new Selection(dependencies, manifest, throttle);
+  }
+
+  get going(): AsyncIterable<Named> {
+    return mapped(this.named, (each) => (each.reason ? undefined : each));
+  }
+
+  async run(target: PurgeTarget, heads: Items<PurgeHead>): Promise<void> {
+    await this.named.pushAll(this.selection.of(target, heads, this.deleted));
+    // A purge of all revisions names each one that stays.
+    const [only] = target.revision > 0 ? await Array.fromAsync(this.named) : [];
+    if (only?.digest) {
+      const all = new Selection(this.dependencies, this.manifest, this.throttle).of({ ...target, revision: 0 }, heads);
+      this.later = await laterHoldersOf(this.dependencies, this.spill, only, all);
+    }
+    await this.findSharers();
+  }
+
+  [Symbol.dispose](): void {
+    for (const list of [this.named, this.deleted, this.sharers]) list[Symbol.dispose]();
+  }
+
+  private async findSharers(): Promise<void> {
+    const { manifest } = this;
+    const { packs } = this.dependencies.archive;
+    let hasLoans = false;
+    for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
+    // Without a loan, a small content is shared only as a whole, and its digest finds that.
+    const shared = mapped(this.going, (each) =>
+      each.digest && (hasLoans || each.sizeBytes > WHOLE_BYTES_MAX) ? each : undefined,
+    );
+    // Each part reads the records of all packs with its bytes, so it should lie in few.
+    const lists = [...(await byPack(this.spill, shared)).values()];
+    for await (const part of partsOf(flattened(lists), ({ sizeBytes }) => 1 + sizeBytes / LOCATED_BYTES))
+      await this.sharers.pushAll(await holdersOf(packs, manifest, part));
+    for (const list of lists) list[Symbol.dispose]();
+  }
+}
