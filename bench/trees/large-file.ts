@@ -28,7 +28,9 @@ export async function largeRounds(
     const round: Round = { rows: {}, peerSeconds: {} };
     const sides = [
       async () => (round.rows.large = await served.run("snapshot", "create", "large", `large-${number}`)),
-      async () => restic && (round.peerSeconds.again = (await restic.backupAgain(directory, repository)).seconds),
+      async () => {
+        if (restic) round.peerSeconds.again = (await restic.backupAgain(directory, repository)).seconds;
+      },
     ];
     for (const side of number % 2 === 0 ? sides : sides.reverse()) await served.settle().then<unknown>(side);
     console.error(`round-${number}, large: ${progressOf(round.rows.large!, 1)}`);
