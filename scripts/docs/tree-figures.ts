@@ -19,7 +19,7 @@ const tableOf = ([titles = [], ...rows]: readonly (readonly string[])[]): string
   [titles, titles.map(() => "---"), ...rows].map((cells) => `|${cells.join("|")}|`).join("\n");
 
 const versionsIn = (section: string): string =>
-  [originOf(section).version, ...new Set(section.match(/\b(restic|rsync) \d+(\.\d+)+/g))].join(", ");
+  [originOf(section).version, ...new Set(section.match(/\b(restic|rsync) \d+\.\d+\.\d+/g))].join(", ");
 
 function headingOf(section: string): string {
   const files = /[\d,]+ (files|photos)/.exec(section)?.[0];
