@@ -1,7 +1,3 @@
-import { filterInSlices, forEachInSlices } from "../model/event-loop.js";
-import { hasContent } from "../model/link.js";
-import { ancestorsOf } from "../model/path.js";
-import type { Selected } from "./selection.js";
 import type { Step } from "./step.js";
 
 /** Files up to this size take little memory, so many of them are restored at once. */
@@ -33,33 +29,4 @@ function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
       // A file takes fewer trips to the volume when its directory is there.
       return 2 * DEPTHS + (makesParent ? 0 : 2) + Number(sizeBytes > SMALL_BYTES_MAX);
   }
-}
-
-/** The part of a selected path that a plan keeps for all paths at once (I14). */
-export interface Sourced {
-  readonly target: Selected["target"];
-  readonly source: Pick<NonNullable<Selected["source"]>, "type" | "timeMs"> | undefined;
-}
-
-/**
- * Resolves a contradiction: a path was a file at the point, and others below it existed, too. Another program changed
- * one of the two unnoticed. Only the newer one is restored.
- */
-export async function withoutCovered<Each extends Sourced>(selected: readonly Each[]): Promise<Each[]> {
-  const newestBelow = new Map<string, number>();
-  // What is known above a directory is at least as new as what is known in it.
-  await forEachInSlices(selected, ({ target, source }) => {
-    if (!source) return;
-    for (const at of ancestorsOf(target)) {
-      if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
-      newestBelow.set(at, source.timeMs);
-    }
-  });
-  const files = new Set<string>();
-  const left = await filterInSlices(selected, ({ target, source }) => {
-    if (!source || !hasContent(source.type) || !newestBelow.has(target)) return true;
-    return (newestBelow.get(target) ?? 0) <= source.timeMs && files.add(target);
-  });
-  if (files.size === 0) return left;
-  return await filterInSlices(left, ({ target }) => !ancestorsOf(target).some((directory) => files.has(directory)));
 }

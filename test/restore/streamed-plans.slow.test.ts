@@ -110,10 +110,11 @@ test("beyond the first ones, files that need nothing are counted and get no step
 });
 
 test("too few inodes refuse a restore before any change, unless it frees as many as it takes", async (t) => {
-  const room = { sizeBytes: 2 ** 34, freeBytes: 2 ** 33, inodes: 1e6, inodesFree: 150 };
+  const room = { sizeBytes: 2 ** 34, freeBytes: 2 ** 33, inodes: 1e6, inodesFree: 1e6 };
   const { at, run, lose, assertBack } = await scene(t, {
     space: (real) => Object.assign(real.space!(), { room: async () => room }),
   });
+  room.inodesFree = 150;
   for (const name of NAMES) fs.writeFileSync(at(name), "bad");
   await run();
   assertBack();
@@ -143,7 +144,7 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
   let count = 0;
   let heapBytesMax = 0;
   const onCall = (line: string) => {
-    if (!/^link .*\/(plan\.\w+\.1|3|20)$/.test(line)) return;
+    if (!/^link .*\/(plan\.\w+\.1|3|10|20|30)$/.test(line)) return;
     collect();
     heapBytesMax = Math.max(heapBytesMax, process.memoryUsage().heapUsed);
   };
@@ -152,13 +153,13 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
     remove: async () => undefined,
     async *select() {
       for (let at = 0; at < count; at++) {
-        const target = `top/new/${at >> 7}/${"name".repeat(50)}${at}` as FilePath;
+        const target = `top/new/${`${"d".repeat(249)}/`.repeat(12)}${at >> 7}/${at}` as FilePath;
         yield { target, type: "file", sizeBytes: 1, mode: 0o644, mtimeNs: 0n, at, hardLinkId: String(at) };
       }
     },
   };
   const { run } = await scene(t, counting(onCall), archives as Archives);
-  spillFrom(1_000);
+  spillFrom(4_000);
   const heapBytesFor = async (entries: number) => {
     count = entries;
     heapBytesMax = 0;
@@ -166,8 +167,8 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
     assert(heapBytesMax > 0);
     return heapBytesMax;
   };
-  const smallBytes = await heapBytesFor(4_000);
-  const bytesEach = ((await heapBytesFor(24_000)) - smallBytes) / 20_000;
+  const smallBytes = await heapBytesFor(3_000);
+  const bytesEach = ((await heapBytesFor(11_000)) - smallBytes) / 8_000;
   t.diagnostic(`${bytesEach} bytes for each further step`);
-  assert(bytesEach < 200, "a step in memory takes over 500");
+  assert(bytesEach < 1_500, "the path of a step alone takes 3,000");
 });
