@@ -5,6 +5,7 @@ import type { FilePath } from "../../model/path.js";
 import { asLink } from "../../past/held.js";
 import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { Spill } from "../../volume/spill/spill.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
 import type { ArchiveEntry, Archives } from "../archives.js";
@@ -42,9 +43,10 @@ export class Imports implements Archives {
     const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
     try {
       await using spool = new Spool(await volume.create(volume.control(name)));
-      const reception = new Reception(request, spool, this.limits.uploadBytesMax);
+      await using spill = new Spill(volume, request.onSize);
+      const reception = new Reception(request, spool, this.limits.uploadBytesMax, spill);
       await reception.receive(chunks, signal);
-      await admitNames(this.parts.history, reception.paths, signal);
+      await admitNames(this.parts.history, [reception.newName], signal);
       for (const directory of [DIRECTORY, ""]) await volume.syncDirectory(volume.control(directory));
       return { name, warnings: reception.warnings.sentences };
     } catch (error) {
