@@ -51,8 +51,6 @@ export interface PastPath {
   readonly isCaptured?: boolean;
   /** Another program seems to have made the live entry before the point, and no capture has come since. Only in place. */
   readonly isAhead?: boolean;
-  /** Whether history may have paths below it. Only from `PastTree.within`. */
-  readonly hasBelow?: boolean;
 }
 
 export const NOTHING: Held = { is: "nothing" };

@@ -1,7 +1,5 @@
 import { LRUCache } from "lru-cache";
 import { fromRow } from "../history/heads/entry.js";
-import { packsOf } from "../history/manifest/manifest.js";
-import { numberOf } from "../history/manifest/manifests.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
@@ -13,6 +11,7 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies } from "./dependencies.js";
 import type { Node } from "./directory-merge.js";
+import { isPackedBy } from "./snapshot-states.js";
 
 const OPERATIONS_MAX = 10_000;
 /** On a network volume, each block that is not cached is a round trip. */
@@ -122,9 +121,7 @@ export class PackedHeads {
   /** Whether the manifest of `generation` had the change of `entry`; undefined if its record is lost. */
   private async isIn(entry: HeadEntry, generation: number): Promise<boolean | undefined> {
     const { archive } = this.parts;
-    // A pack is named after the generation before the one in which it first counted.
-    const packs = packsOf(archive.manifests.known.manifest, entry.operation);
-    if (packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation)) return true;
+    if (isPackedBy(archive.manifests.known.manifest, entry.operation, generation)) return true;
     const reading =
       this.generations.get(entry.operation) ??
       archive.changeAt(entry).then((found) => found && (found.generation ?? 0));

@@ -135,7 +135,7 @@ export class PastTree {
     const answers = new Map<Node | Obstacle, PastPath>();
     for (const [isHistoryFirst, nodes] of Map.groupBy(open, ({ isManaged }) => this.isInPlace && isManaged))
       for (const [at, answer] of (await this.of(nodes.map(pathOf), isHistoryFirst, batch[0]?.states)).entries())
-        answers.set(nodes[at]!, nodes[at]!.hasBelow ? { ...answer, hasBelow: true } : answer);
+        answers.set(nodes[at]!, answer);
     return batch.map(({ found, answer }) => answer ?? answers.get(found)!);
   }
 

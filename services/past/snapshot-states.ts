@@ -1,8 +1,11 @@
 import { fromRow, type Row } from "../history/heads/entry.js";
+import { type Manifest, packsOf } from "../history/manifest/manifest.js";
+import { numberOf } from "../history/manifest/manifests.js";
 import type { Archive } from "../history/store/archive.js";
 import { readWindow } from "../history/store/window.js";
 import { allOf } from "../model/each.js";
 import type { RevisionId } from "../model/loan.js";
+import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { revisionsOf } from "../read/query/revisions.js";
@@ -65,4 +68,11 @@ export function thenIn(state: SnapshotState): Then | undefined {
   // Only its removal has seen the time of a directory that the service has made.
   if (kind === "MAKE_DIRECTORY" && !captured) return undefined;
   return { revision: revisionsOf(path, state).at(-1), next: undefined, undated: undefined };
+}
+
+/** Whether the names of its packs prove that `generation` had an operation. After a later merge they do not. */
+export function isPackedBy(manifest: Manifest, operation: OperationId, generation: number): boolean {
+  const packs = packsOf(manifest, operation);
+  // A pack is named after the generation before the one in which it first counted.
+  return packs.length > 0 && packs.every(({ name }) => numberOf(name) < generation);
 }

@@ -1,6 +1,4 @@
 import { entryOf } from "../../history/heads/entry.js";
-import { packsOf } from "../../history/manifest/manifest.js";
-import { numberOf } from "../../history/manifest/manifests.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { WINDOW } from "../../history/store/window.js";
@@ -8,7 +6,7 @@ import { batchesOf, eachOf } from "../../model/each.js";
 import type { RevisionId } from "../../model/loan.js";
 import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { type SnapshotState, SnapshotStates } from "../../past/snapshot-states.js";
+import { isPackedBy, type SnapshotState, SnapshotStates } from "../../past/snapshot-states.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
@@ -56,10 +54,7 @@ export async function planOf(archive: Archive, { tree, snapshot }: Selection, re
   const parents = new EmptiedParents(archive);
   for await (const head of headsAround(archive, tree)) {
     const isOfSnapshot = globs !== undefined && (await globs.selects(head.path));
-    const packs = isOfSnapshot ? packsOf(manifest, head.operation) : [];
-    // A pack is named after the generation before the one in which it first counted.
-    const isOlder = packs.length > 0 && packs.every(({ name }) => numberOf(name) < snapshot!.generation);
-    if (!isOfSnapshot || isOlder) want(head, isOfSnapshot);
+    if (!isOfSnapshot || isPackedBy(manifest, head.operation, snapshot!.generation)) want(head, isOfSnapshot);
     else doubtful.push({ operation: head.operation, path: head.path, revision: head.revision });
     if (!snapshot || !isWithin(head.path, snapshot.path)) parents.note(head);
     progress.done += 1;
