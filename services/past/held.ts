@@ -49,7 +49,7 @@ export interface PastPath {
   readonly revision?: RevisionInfo | undefined;
   /** Whether a complete capture has had the path. Then nothing means that not even a directory was there. */
   readonly isCaptured?: boolean;
-  /** Another program seems to have made the live entry before the point, and no capture has come since. Only in place. */
+  /** Another program seems to have made the live entry before the point, with no capture since. Only in place. */
   readonly isAhead?: boolean;
 }
 

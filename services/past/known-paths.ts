@@ -69,7 +69,8 @@ export class KnownPaths {
       for (let end = prefix.length + 1; end <= key.length; end++) {
         if (end < key.length && (key[end]! >= "/" || lastKey.startsWith(key.slice(0, end)))) continue;
         const below = `${key.slice(0, end)}/`;
-        const hasBelow = end === slash || (this.cached(below) ?? (await this.ahead(below, next.key))).key.startsWith(below);
+        const hasBelow =
+          end === slash || (this.cached(below) ?? (await this.ahead(below, next.key))).key.startsWith(below);
         if (end === next.key.length) run.push({ key, path: next.path, row: next.row, isManaged: true, hasBelow });
         else if (hasBelow) run.push(parentEntry(key.slice(0, end)));
       }
@@ -87,7 +88,7 @@ export class KnownPaths {
     return undefined;
   }
 
-  /** `following` for a key that may lie far ahead of `current`. It reads little there, since the walk comes by later. */
+  /** `following` for a key that may lie far ahead of `current`. It reads little there: the walk comes by later. */
   private async ahead(key: string, current: string): Promise<KnownPath> {
     await this.following(current);
     return this.cached(key) ?? (await this.read(key, 1));

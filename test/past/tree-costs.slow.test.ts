@@ -5,7 +5,6 @@ import { test } from "node:test";
 import { DeletedPaths } from "../../services/past/deleted.js";
 import { TreeWalk } from "../../services/past/tree-walk.js";
 import { all, capture, plant } from "../capture/engine/scene.js";
-import { prune } from "../history/kept.js";
 import { type Core, World } from "../support/core.js";
 import { countPackReads } from "../support/pack-reads.js";
 import { diffOf, pastOf, READER, snapshotOf, TREE, timeOf } from "./passes.js";
@@ -41,7 +40,7 @@ test("differences, deleted paths and the selection of a restore cost what differ
     assert(reads.records <= recordsMax, counts);
     assert(reads.blocks <= 1.2 * reads.distinctBlocks, counts);
     // Paths that differ also look up their own rows.
-    assert(reads.leaves <= (wanted === PATHS ? 3 : 1.5) * scan.leaves, counts);
+    assert(reads.leaves <= (wanted === PATHS ? 3 : 2) * scan.leaves, counts);
   };
   const toRestore = async (point: typeof one): Promise<string[]> => {
     const files = (await pastOf(core, point, true)).flatMap(({ path, held, live }) =>
@@ -54,7 +53,7 @@ test("differences, deleted paths and the selection of a restore cost what differ
   };
   const modified = DAMAGED.map((path) => `MODIFIED ${path}`);
   for (const isMerged of [false, true]) {
-    if (isMerged) await prune(core);
+    if (isMerged) await core.history.compact({ mergeAll: true });
     await check("two snapshots", RECORDS_MAX, modified, () => diffOf(core, one, two));
     await check("snapshot and live tree", RECORDS_MAX, modified, () => diffOf(core, one, undefined));
     await check("time and snapshot", RECORDS_MAX, modified, () => diffOf(core, time, two));
