@@ -18,6 +18,9 @@ const RESTS_MAX = 16;
 /** A transaction may hold up others for this part of `lockWaitMs`, and wait for its lease a fifth of that. */
 const WAIT_SHARE = 1 / 4;
 
+/** So many bytes count as a step towards `restoreGroupMin`. A few large files fill a transaction. */
+const STEP_BYTES = 64 * 1024;
+
 /** The revision of each path that an operation has changed. */
 export async function revisionsBy(
   { journals }: Pick<RestoreDependencies, "journals">,
@@ -58,7 +61,9 @@ export class Transacting {
     const { dependencies, restoring } = this;
     // A step that runs by itself stores its file twice, for which a tight volume has no room.
     const isTight = steps[0]?.roomBytes !== undefined;
-    const stepsMin = isTight ? 1 : dependencies.limits.restoreGroupMin;
+    const { restoreGroupMin } = dependencies.limits;
+    const isLarge = steps.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) >= restoreGroupMin * STEP_BYTES;
+    const stepsMin = isTight || isLarge ? 1 : restoreGroupMin;
     if (steps.length < stepsMin || (!isTight && (isBulk ? this.rests.left : this.rests.left--) > 0)) return new Map();
     const intents = await this.intentsOf(steps);
     const counted = steps.filter(({ path, serves }) => !serves && intents.has(path));

@@ -43,8 +43,14 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[], tamp
   const transacting = new Transacting(dependencies, JOB, restoring, () => undefined);
   const carryOutTransaction = async () => [...(await transacting.carryOut(0, steps, NEVER)).values()];
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
-  return { root: world.root, steps, restoring, carryOutTransaction, revisions };
+  return { root: world.root, steps, restoring, transacting, carryOutTransaction, revisions };
 }
+
+test("a part with few steps runs as a transaction if its files are large, so they are not stored again", async (t) => {
+  const { steps, transacting } = await lostTree(t, () => []);
+  const endedOf = async (sizeBytes: number) => await transacting.carryOut(0, [{ ...steps[0]!, sizeBytes }], NEVER);
+  assert.deepEqual([(await endedOf(100)).size, (await endedOf(5_000_000)).size], [0, 1]);
+});
 
 const unanswered =
   (real: Submit): Submit =>
