@@ -12,6 +12,8 @@ export interface CacheOptions<Value> {
   readonly limit?: number;
   /** One for each entry by default. */
   readonly unitsOf?: (value: Value) => number;
+  /** Called for each value that leaves the cache. */
+  readonly onDrop?: (value: Value, key: string) => void;
   readonly budget?: Budget;
 }
 
@@ -23,12 +25,16 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
   private readonly kind: CacheKind;
   private readonly budget: Budget;
 
-  constructor(name: keyof typeof CACHES, { limit, unitsOf = () => 1, budget = memory }: CacheOptions<Value> = {}) {
+  constructor(
+    name: keyof typeof CACHES,
+    { limit, unitsOf = () => 1, onDrop, budget = memory }: CacheOptions<Value> = {},
+  ) {
     this.kind = CACHES[name];
     this.budget = budget;
     this.entries = new LRUCache({
       maxSize: Math.max(1, limit ?? Number(this.kind.limit)),
       sizeCalculation: ({ value }) => Math.max(1, unitsOf(value)),
+      ...(onDrop && { dispose: ({ value }, key) => onDrop(value, key) }),
     });
   }
 
@@ -41,6 +47,11 @@ export class Cache<Key extends string, Value extends {}> implements Shrinking {
   /** As `get`, but does not count as a use. */
   peek(key: Key): Value | undefined {
     return this.entries.peek(key)?.value;
+  }
+
+  /** Whether the value is kept, or is being loaded. */
+  has(key: Key): boolean {
+    return this.entries.has(key) || this.loading.has(key);
   }
 
   set(key: Key, value: Value): void {

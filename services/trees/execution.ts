@@ -109,7 +109,7 @@ export class Execution {
   private *tripsOf(batch: readonly (Found | undefined)[]): Generator<(Found | undefined)[]> {
     let [from, sizeBytes] = [0, 0];
     for (const [at, each] of batch.entries()) {
-      sizeBytes += each ? this.steps.staging.weightOf(each.unit) : 0;
+      sizeBytes += each ? this.steps.staging.loadOf(each.unit) : 0;
       if (sizeBytes < TRIP_BYTES && at < batch.length - 1) continue;
       yield batch.slice(from, at + 1);
       [from, sizeBytes] = [at + 1, 0];

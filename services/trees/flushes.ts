@@ -1,7 +1,7 @@
 import type { Volume } from "../volume/volume.js";
 
 /** A flush by another writer waits for one that is under way, so that must be short. */
-const UNFLUSHED_BYTES_MAX = 8 * 1024 * 1024;
+export const UNFLUSHED_BYTES_MAX = 8 * 1024 * 1024;
 /** What the smallest file brings to the disk. */
 const FILE_BYTES_MIN = 4096;
 

@@ -12,6 +12,10 @@ import type { HeadEntry } from "../storage/journal/packed.js";
 import { digested } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 
+/** Whether a content of this size is compared with the head that it replaces. */
+export const mayBorrowFrom = (head: HeadEntry | undefined, sizeBytes: number): boolean =>
+  head?.type === "file" && Math.min(head.sizeBytes, sizeBytes) > WHOLE_BYTES_MAX;
+
 /** Packs the large contents of a transaction as loans from the heads that they replace, where they have much of those. */
 export class HeadLoans {
   private readonly lenders: PackedLenders;
@@ -32,7 +36,7 @@ export class HeadLoans {
     content: Content,
     read: Bytes,
   ): Promise<AddedBody | undefined> {
-    if (head?.type !== "file" || Math.min(head.sizeBytes, content.sizeBytes) <= WHOLE_BYTES_MAX) return undefined;
+    if (!head || !mayBorrowFrom(head, content.sizeBytes)) return undefined;
     const { archive } = this;
     const { operation, path, revision } = head;
     const lender = await this.lenders.open({ operation, path, revision }).catch(ignoreDamage);

@@ -102,6 +102,7 @@ export class Packing {
     const newBytes = lender || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
     const keptBytes = (external?.content.sizeBytes ?? 0) + (movedExternal?.content.sizeBytes ?? 0);
     const pack = await this.drafts.packFor(newBytes + keptBytes);
+    pack.expect(external || movedExternal ? 2 : 1);
     const revision = revisionOf(unit.base) + 1;
     const kept = external && (await this.keep(pack, unit.base, external));
     const movedKept = moved && movedExternal && (await this.keep(pack, moved.base, movedExternal));
@@ -153,7 +154,8 @@ export class Packing {
     };
     const added = lender
       ? await pack.addLoan(id, content, lender, whole, [])
-      : ((await this.headLoans.add(pack, id, entry, content, read)) ?? (await pack.addContent(content, read)));
+      : ((await this.headLoans.add(pack, id, entry, content, read)) ??
+        (await pack.addContent(content, read, false, staged.chunkList)));
     if (added instanceof Error) throw new ChangedMeanwhileError({ path: id.path });
     return added;
   }

@@ -7,6 +7,7 @@ import type { LargeChange, Sent } from "../model/large-change.js";
 import type { RevisionId } from "../model/loan.js";
 import type { Copied, Source } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
+import { freeBuffer, spend } from "../model/spent-buffers.js";
 import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { readLive } from "../write/pipeline/filling.js";
@@ -32,6 +33,8 @@ export interface Given extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
   /** All of them, if they are in memory. */
   readonly bytes?: Uint8Array | undefined;
   read(): Chunks;
+  /** A cheaper `read`, for a caller that compares the staged file with `sha256`. */
+  readonly readUndigested?: (() => Chunks) | undefined;
 }
 
 /** Finds the contents that the paths of a transaction get. */
@@ -41,8 +44,8 @@ export class Sources {
     private readonly change: LargeChange,
   ) {}
 
-  /** Reads the contents that were sent for `units`, in as few calls as their places allow. */
-  async sentFor(units: readonly Unit[]): Promise<Map<Unit, Uint8Array>> {
+  /** Reads the contents that were sent for `units`, in as few calls as their places allow. `held` frees them. */
+  async sentFor(units: readonly Unit[], held: AsyncDisposableStack): Promise<Map<Unit, Uint8Array>> {
     const all = units.flatMap((unit) => {
       const sent = unit.intent.source;
       return sent?.from === "sent" && sent.sizeBytes > 0 ? [{ unit, sent }] : [];
@@ -57,9 +60,8 @@ export class Sources {
     }
     const found = new Map<Unit, Uint8Array>();
     await eachOf(ranges, RANGES_PARALLEL, async ({ offset, end, within }) => {
-      const parts: Uint8Array[] = [];
-      for await (const part of this.change.read?.({ offset, sizeBytes: end - offset }) ?? []) parts.push(part);
-      const bytes = joined(parts);
+      const sizeBytes = end - offset;
+      const bytes = await inOneBuffer(this.change.read?.({ offset, sizeBytes }) ?? [], sizeBytes, held);
       for (const { unit, sent } of within)
         found.set(unit, bytes.subarray(sent.offset - offset, sent.offset - offset + sent.sizeBytes));
     });
@@ -111,18 +113,15 @@ export class Sources {
     const { sha256, sizeBytes, body } = content;
     const packed = "object" in body && body.packed && ownerOf(body.object)?.operation;
     const operation = isHeadOf(base, id, content) ? base.head?.record.operation : packed;
-    const read = () => this.readStored(content, id);
-    return { sha256, sizeBytes, attributes: content, earlier: operation ? { operation, ...id } : undefined, read };
-  }
-
-  private async *readStored(content: Content, id: Omit<RevisionId, "operation">) {
-    try {
-      yield* this.dependencies.store.read(content);
-    } catch (error) {
-      throw error instanceof ContentCorruptError
-        ? new RevisionCorruptError({ ...id, where: error.where }, error)
-        : error;
-    }
+    const { store } = this.dependencies;
+    return {
+      sha256,
+      sizeBytes,
+      attributes: content,
+      earlier: operation ? { operation, ...id } : undefined,
+      read: () => ofRevision(store.read(content), id),
+      readUndigested: () => ofRevision(store.readUndigested(content), id),
+    };
   }
 
   /** The attributes that a write keeps. A link has none that would suit a file. */
@@ -135,21 +134,55 @@ export class Sources {
   }
 }
 
+/** Reports damage as that of the revision. */
+async function* ofRevision(chunks: AsyncIterable<Uint8Array>, id: Omit<RevisionId, "operation">) {
+  try {
+    yield* chunks;
+  } catch (error) {
+    throw error instanceof ContentCorruptError ? new RevisionCorruptError({ ...id, where: error.where }, error) : error;
+  }
+}
+
 const joined = (parts: readonly Uint8Array[]): Uint8Array => (parts.length === 1 ? parts[0]! : Buffer.concat(parts));
 
+/**
+ * Joins chunks of `sizeBytes` together, in a buffer that `held` frees. Chunks that waited for their trip to end would
+ * reach V8's old generation. The digest of the staged file shows a source of another size.
+ */
+async function inOneBuffer(chunks: Chunks, sizeBytes: number, held?: AsyncDisposableStack): Promise<Uint8Array> {
+  let all: Uint8Array | undefined;
+  let filled = 0;
+  for await (const chunk of chunks) {
+    const some = chunk.subarray(0, sizeBytes - filled);
+    if (!all && some.length < sizeBytes) {
+      all = Buffer.allocUnsafeSlow(sizeBytes);
+      held?.adopt(all, freeBuffer);
+    }
+    if (all) {
+      all.set(some, filled);
+      spend(some.length);
+    } else all = some;
+    filled += some.length;
+  }
+  return all?.subarray(0, filled) ?? new Uint8Array();
+}
+
 /** `given` with its `bytes`, unless there are more than `bytesMax`. Its `read` then goes on where this one has stopped. */
-export async function gathered(given: Given, bytesMax: number): Promise<Given> {
+export async function gathered(given: Given, bytesMax: number, held?: AsyncDisposableStack): Promise<Given> {
+  const { readUndigested, sizeBytes = Infinity } = given;
+  if (readUndigested)
+    return sizeBytes > bytesMax ? given : { ...given, bytes: await inOneBuffer(readUndigested(), sizeBytes, held) };
   const chunks = given.read();
   const rest = Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
   const parts: Uint8Array[] = [];
-  for (let sizeBytes = 0; sizeBytes <= bytesMax; ) {
+  for (let readBytes = 0; readBytes <= bytesMax; ) {
     const next = await rest.next();
     if (next.done) {
       const bytes = joined(parts);
       return { ...given, bytes, read: () => [bytes] };
     }
     parts.push(next.value);
-    sizeBytes += next.value.length;
+    readBytes += next.value.length;
   }
   const read = async function* () {
     try {

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
 import { seenOf } from "../history/claims/workplace.js";
+import { WHOLE_BYTES_MAX as UNCHUNKED_BYTES_MAX } from "../history/packs/chunker.js";
+import type { ChunkList } from "../model/chunk-list.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import { eachOf } from "../model/each.js";
 import { widensMode } from "../model/file-metadata.js";
@@ -9,12 +11,13 @@ import { LINK_MODE, linkContent, sameTarget } from "../model/link.js";
 import type { RevisionId } from "../model/loan.js";
 import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/path.js";
+import { spend } from "../model/spent-buffers.js";
 import { readHandle } from "../storage/objects/store.js";
 import { linkMoved } from "../storage/protocol/moved-files.js";
 import { cancellable } from "../volume/cancellation.js";
 import { type Made, VolumeFiller } from "../volume/fill/filler.js";
 import type { StageStep } from "../volume/fill/job.js";
-import type { Attributes, Handle, Inspected, Stat } from "../volume/volume.js";
+import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
 import { pour } from "../write/pipeline/filling.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
@@ -22,13 +25,16 @@ import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
 import { type Bases, type Holding, NO_BODY, SMALL_BYTES_MAX } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
-import { Flushes } from "./flushes.js";
+import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
+import { mayBorrowFrom } from "./head-loans.js";
 import type { Places } from "./places.js";
 import { type Chunks, type Given, gathered, type Sources } from "./sources.js";
 import { asIntent, type Unit } from "./survey.js";
 
 /** Up to this size a file travels to the filler's thread whole. A larger one is written piece by piece. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
+/** Such a file needs about a block of a pack at a time. Many more at once would push their blocks out of the cache. */
+const STREAMED_BYTES = 512 * 1024;
 
 /** The new file or link of one path. */
 export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
@@ -39,6 +45,7 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   readonly isLinked?: true;
   /** A packed revision with its bytes. */
   readonly lender?: RevisionId | undefined;
+  readonly chunkList?: ChunkList | undefined;
   read(): Chunks;
 }
 
@@ -82,8 +89,14 @@ export class Staging {
     this.flushes = new Flushes(dependencies.volume);
   }
 
+  /** What a unit counts towards the size of its trip. */
+  loadOf(unit: Unit): number {
+    const isStreamed = this.filler && !unit.moved && (sizeOf(unit) ?? 0) > this.wholeBytesMax;
+    return isStreamed ? STREAMED_BYTES : this.weightOf(unit);
+  }
+
   /** The most bytes of a unit's content that `stage` keeps in memory. */
-  weightOf(unit: Unit): number {
+  private weightOf(unit: Unit): number {
     const sizeBytes = sizeOf(unit) ?? Infinity;
     return Math.min(sizeBytes, sizeBytes <= this.wholeBytesMax && !unit.moved ? sizeBytes : SMALL_BYTES_MAX);
   }
@@ -94,8 +107,8 @@ export class Staging {
    */
   async stage(orders: readonly Order[], parallel: number, lenderOf: LenderOf, held: AsyncDisposableStack) {
     const entries = new Map<Unit, StagedEntry>();
-    const units = orders.map(({ unit }) => unit);
-    const sent = await this.sources.sentFor(units.filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax));
+    const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
+    const sent = await this.sources.sentFor(whole, held);
     const finish = async (file: Planned, made?: Made): Promise<void> => {
       const entry = made ? await this.entryOf(file, made) : await this.byCalls(file, held);
       entries.set(file.unit, entry);
@@ -108,7 +121,7 @@ export class Staging {
       const given = await this.sources.of(unit, holding, sent.get(unit));
       const target = targetOf(unit, given);
       if (target) return void entries.set(unit, await this.link(unit, name, target, given));
-      const file = await this.plan(order, name, given, await lenderOf(unit, given));
+      const file = await this.plan(order, name, given, await lenderOf(unit, given), held);
       const step = this.filler && this.stepOf(file);
       if (step) waiting[at] = { file, step };
       else await finish(file);
@@ -142,14 +155,22 @@ export class Staging {
     else await this.checkRules(unit, given as Required<Given>, given.read);
   }
 
-  private async plan(order: Order, name: string, found: Given, lender: RevisionId | undefined): Promise<Planned> {
+  private async plan(
+    order: Order,
+    name: string,
+    found: Given,
+    lender: RevisionId | undefined,
+    held: AsyncDisposableStack,
+  ): Promise<Planned> {
     const { unit, holding } = order;
     const keepsCtime = (await this.places.of(parentOf(unit.intent.path))).staged !== undefined;
     const isLinked = holding && unit.moved?.base.stat && !unit.keepsOldName;
     const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
     const bytesMax = this.weightOf(unit);
     const isGathered = this.filler && !found.live && !found.bytes && (found.sizeBytes ?? 0) <= bytesMax;
-    const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax)) : found;
+    // After a cancellation, the bytes may still be on their way to the parser of a content rule.
+    const owner = this.hasRules(unit) ? undefined : held;
+    const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax), owner) : found;
     return { unit, holding, name, given, lender, keepsCtime, wanted };
   }
 
@@ -159,7 +180,8 @@ export class Staging {
   }
 
   /** Undefined for a file that is too large for one trip. */
-  private stepOf({ unit, name: path, given, lender, wanted }: Planned): StageStep | undefined {
+  private stepOf(file: Planned): StageStep | undefined {
+    const { unit, name: path, given, lender, wanted } = file;
     const { live: of, bytes, sizeBytes = Infinity } = given;
     // The pack needs no bytes that it can borrow.
     const isRead = !bytes && (!lender || this.hasRules(unit));
@@ -168,14 +190,19 @@ export class Staging {
         of && { is: "hard link", path, of, readBytes: isRead && sizeBytes <= SMALL_BYTES_MAX ? sizeBytes : undefined }
       );
     const attributes = stepAttributesOf(wanted);
-    if (bytes && bytes.length <= this.wholeBytesMax) return { is: "file", path, offset: 0, bytes: [bytes], attributes };
-    return of && sizeBytes <= this.weightOf(unit) ? { is: "copy", path, of, sizeBytes, attributes, isRead } : undefined;
+    const listsChunks = needsChunks(file, bytes?.length ?? sizeBytes);
+    if (bytes && bytes.length <= this.wholeBytesMax)
+      return { is: "file", path, offset: 0, bytes: [bytes], attributes, listsChunks };
+    return of && sizeBytes <= this.weightOf(unit)
+      ? { is: "copy", path, of, sizeBytes, attributes, isRead, listsChunks }
+      : undefined;
   }
 
   /** Checks a file as it has read back. */
-  private async entryOf(file: Planned, { stat, sha256, bytes }: Made, chunks = file.given.read): Promise<StagedEntry> {
+  private async entryOf(file: Planned, made: Made, chunks = file.given.read): Promise<StagedEntry> {
     const { unit, given, lender, wanted } = file;
     const { intent } = unit;
+    const { stat, sha256, bytes = given.bytes, chunkList } = made;
     const read = bytes ? () => [bytes] : chunks;
     if (!wanted) {
       const { path, stat: seen } = (unit.moved as NonNullable<Unit["moved"]>).base;
@@ -184,7 +211,7 @@ export class Staging {
       return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, lender, read };
     }
     const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
-    if (!sha256 || !sameBytes(sha256, expected)) throw this.mismatch(unit);
+    if (!sha256 || !sameBytes(sha256, expected)) throw await this.mismatch(file);
     const { volume } = this.dependencies;
     const { metadata, isStripped } = await stagedMetadataOf(volume, volume.control(file.name), stat, wanted);
     assert.equal(stat.mode, metadata.mode, "the staged file has another mode than asked for");
@@ -198,7 +225,7 @@ export class Staging {
       ...unsteadyIn(given.attributes, expected),
       ...(intent.hardLink && this.dependencies.archive.allows("exactTrees") && { hardLink: inode }),
     };
-    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, lender, read };
+    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, lender, chunkList, read };
   }
 
   /** Does the work of the filler's thread by single calls. */
@@ -212,39 +239,46 @@ export class Staging {
     const wanted = file.wanted ?? (await this.wantedFor(unit, given));
     await using own = new AsyncDisposableStack();
     const handle = own.use(await volume.create(name, wanted.mode | 0o600));
-    const { bytes, sha256, inspected } = await this.fill(unit, handle, given, wanted);
+    const { bytes, sha256, inspected } = await this.fill(file, handle, wanted);
     const read = () => readHandle(handle, 0, inspected.stat.sizeBytes);
     const entry = await this.entryOf({ ...file, wanted, given: { ...given, sha256 } }, { ...inspected, bytes }, read);
     // On a local volume one flush of the file system follows. It must find little to write, or other flushes would wait.
-    if (!bytes || volume.kind === "network") await handle.sync();
+    const { sizeBytes } = inspected.stat;
+    if (!bytes && this.filler && sizeBytes <= UNFLUSHED_BYTES_MAX) await this.flushes.add([sizeBytes]);
+    else if (!bytes || volume.kind === "network") await handle.sync();
     if (!bytes) held.use(own.move());
     return entry;
   }
 
   /** `bytes` is the whole of a small content. `sha256` is the digest that the file must have. */
   private async fill(
-    { intent }: Unit,
+    file: Planned,
     handle: Handle,
-    given: Given,
     wanted: Attributes,
-  ): Promise<{ bytes?: Uint8Array; sha256: Uint8Array; inspected: Inspected }> {
+  ): Promise<{ bytes?: Uint8Array; sha256: Uint8Array; inspected: Made }> {
     const { volume, limits } = this.dependencies;
-    const inspect = (sizeBytes: number) => cancellable(this.operation.signal, () => handle.inspect(sizeBytes));
+    const { signal } = this.operation;
+    const { unit, given } = file;
+    const inspect = async (sizeBytes: number): Promise<Made> =>
+      (await this.filler?.readBack(handle, sizeBytes, needsChunks(file, sizeBytes), signal)) ??
+      (await cancellable(signal, () => handle.inspect(sizeBytes)));
     if (given.live && given.sha256 && (given.sizeBytes ?? 0) > SMALL_BYTES_MAX) {
       await using live = await volume.locate(given.live);
-      await cancellable(this.operation.signal, () => handle.copyFrom(live));
+      await cancellable(signal, () => handle.copyFrom(live));
       // Another program may be appending to it.
       await handle.truncate(given.sizeBytes ?? 0);
       await handle.setAttributes(wanted);
       return { sha256: given.sha256, inspected: await inspect(given.sizeBytes ?? 0) };
     }
     const digest = given.sha256 ? undefined : createHash("sha256");
-    const { sizeBytes, held: bytes } = await pour(given.read(), handle, {
+    const chunks = given.bytes ? [given.bytes] : (given.readUndigested ?? given.read)();
+    const { sizeBytes, held: bytes } = await pour(chunks, handle, {
       heldBytesMax: SMALL_BYTES_MAX,
       uploadBytesMax: limits.uploadBytesMax,
-      field: intent.path,
+      field: unit.intent.path,
       onChunk: (chunk) => {
-        this.operation.signal.throwIfAborted();
+        signal.throwIfAborted();
+        spend(chunk.length);
         digest?.update(chunk);
       },
     });
@@ -298,12 +332,19 @@ export class Staging {
     return { content: linkContent(target, stat.owner), inode: stat.inode, mtimeNs: stat.mtimeNs, read: () => [target] };
   }
 
-  private mismatch({ intent: { path, source }, origin }: Unit): Error {
+  private async mismatch({ unit: { intent, origin }, given }: Planned): Promise<Error> {
+    const { path, source } = intent;
+    // A read with the digest throws if the store is at fault, and reports the pack (I9).
+    if (given.readUndigested) for await (const _chunk of given.read()) this.operation.signal.throwIfAborted();
     if (source?.from === "sent") return new ChecksumMismatchError({ field: "write.sha256", path });
     if (origin) return new ChangedMeanwhileError({ path: origin.path });
     return new assert.AssertionError({ message: "the staged file reads back other bytes than were written" });
   }
 }
+
+/** Whether the pack will store a file in chunks, and not as a delta. */
+const needsChunks = ({ unit, lender }: Planned, sizeBytes: number): boolean =>
+  !lender && sizeBytes > UNCHUNKED_BYTES_MAX && !mayBorrowFrom(unit.base.entry, sizeBytes);
 
 const targetOf = ({ intent: { source } }: Unit, { attributes }: Given): Uint8Array | undefined =>
   source?.from === "link" ? source.target : attributes?.link;

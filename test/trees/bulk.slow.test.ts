@@ -4,6 +4,9 @@ import { hash, randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { type Block, BlockKind } from "../../services/history/packs/block.js";
+import { Chunker } from "../../services/history/packs/chunker.js";
+import { PackFile } from "../../services/history/packs/pack-file.js";
 import type { LargeChange, TreeIntent, Whole } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/path.js";
 import { Threads } from "../../services/model/threads.js";
@@ -11,6 +14,7 @@ import { ANYTHING } from "../../services/trees/expansion.js";
 import { VolumeFiller } from "../../services/volume/fill/filler.js";
 import { pool } from "../../services/volume/pool.js";
 import { DurabilityError, type Name } from "../../services/volume/volume.js";
+import { flip, stored } from "../integrity/verify/store.js";
 import { type Core, ioError, refusal, World } from "../support/core.js";
 import { aclOf } from "../support/rights.js";
 import { checkRetry, checkWhole, deploy, prepare, submit } from "./course.js";
@@ -150,6 +154,64 @@ test("I6: so do bytes that the volume has spoiled", async (t) => {
   });
   const { reason } = await refusal(large(sending("a", FILES)));
   assert.deepEqual([reason, fs.existsSync(at("a"))], ["CHECKSUM_MISMATCH", false]);
+});
+
+for (const [when, expected] of [
+  ["before", /CHECKSUM_MISMATCH/],
+  ["after", /PRECONDITION_FAILED/],
+] as const)
+  test(`I6: so does a large staged file that is spoiled ${when} its read-back`, async (t) => {
+    const { large, at } = await start(t);
+    const { readBack } = VolumeFiller.prototype;
+    async function spoiling(this: VolumeFiller, ...given: Parameters<typeof readBack>) {
+      const made = when === "after" ? await readBack.apply(this, given) : undefined;
+      await given[0].write(Buffer.from("spoiled"), 500_000);
+      return made ?? (await readBack.apply(this, given));
+    }
+    t.mock.method(VolumeFiller.prototype, "readBack", spoiling);
+    assert.match((await refusal(large(sending("a", FILES)))).reason, expected);
+    assert(!fs.existsSync(at("a")));
+  });
+
+for (const name of ["d/middle", "d/e/large"])
+  test(`I9: a restore of ${name} reports a damaged block, and wrong bytes from a sound block`, async (t) => {
+    const { core, large, at } = await start(t);
+    await large(sending("a", { file: FILES[name]! }));
+    const path = "a/file" as FilePath;
+    const content = (await core.revisions.find(path, 1)).content!;
+    const { sizeBytes } = content;
+    const source = { from: "revision" as const, path, revision: 1, sizeBytes, find: async () => content };
+    const intent: TreeIntent = { path: "b" as FilePath, kind: "RESTORE", source, mode: 0o600, precondition: ANYTHING };
+    const assertRefused = async () => {
+      core.archive.packs.emptyCaches();
+      const { reason } = await refusal(large({ intents: [intent] }));
+      assert.deepEqual([reason, fs.existsSync(at("b"))], ["REVISION_CORRUPT", false]);
+    };
+    const { read } = PackFile.prototype;
+    const { mock } = t.mock.method(PackFile.prototype, "read", async function (this: PackFile, block: Block) {
+      const raw = await read.call(this, block);
+      return block.kind === BlockKind.contents ? raw.reverse() : raw;
+    });
+    await assertRefused();
+    mock.restore();
+    flip(stored(at(""), "history/packs/*").find((file) => fs.statSync(file).size > sizeBytes)!, 1_000);
+    await assertRefused();
+    await assert.rejects(buffer(core.store.readUndigested(content)), { name: "ContentCorruptError" });
+  });
+
+test("the read-back lists the chunks that the writer of a pack would cut, and can be cancelled", async (t) => {
+  const { core } = await start(t);
+  const bytes = randomBytes(3 * MIB);
+  await using file = await core.volume.create(core.volume.control("uploads/file"));
+  await file.write(bytes, 0);
+  const readBack = (signal: AbortSignal) => VolumeFiller.of(core.volume)!.readBack(file, bytes.length, true, signal);
+  const { sha256, chunkList } = (await readBack(t.signal))!;
+  using chunker = new Chunker(bytes.length);
+  const digests = [chunker.add(bytes), chunker.end()].flatMap((chunks) =>
+    Array.from(chunks, (chunk) => hash("sha256", chunk, "buffer")),
+  );
+  assert(Buffer.concat(digests).equals(chunkList!.digests) && hash("sha256", bytes, "buffer").equals(sha256!));
+  await assert.rejects(readBack(AbortSignal.abort(new Error("cancelled"))), /cancelled/);
 });
 
 test("the single calls repeat the steps that fail, and the log tells once when that goes on", async (t) => {

@@ -9,7 +9,7 @@ import type { Content } from "../../model/content.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 
 const LEVEL = 3;
-/** Blocks that wait for the thread which compresses them. */
+/** Blocks that wait for the threads which compress them. */
 const WAITING_MAX = 8;
 
 interface Block {
@@ -74,14 +74,12 @@ export class Blocks {
     const { block, raw, sizeBytes } = this.open;
     this.open = undefined;
     block.packed = this.work("compressChecked", giveUp(raw.subarray(0, sizeBytes)), LEVEL);
+    const counted = block.packed.then(({ bytes }) => {
+      this.sizeBytes += bytes.length;
+      if (bytes.buffer !== raw.buffer) freeBuffer(raw);
+    });
     // `writeInto` reports a failure.
-    const counted = block.packed.then(({ bytes }) => bytes.length).catch(() => 0);
-    this.waiting.push(
-      counted.then((length) => {
-        this.sizeBytes += length;
-        freeBuffer(raw);
-      }),
-    );
+    this.waiting.push(counted.catch(() => undefined));
   }
 
   /** Waits until few blocks are left to compress, or none. */

@@ -81,7 +81,7 @@ export class Borrowing {
     const reader = new ByteReader(chunks);
     for (const run of runs)
       if (run.source === NEW) yield* reader.pieces(run.length);
-      else if (!isLent(run)) yield await this.layouts.packs.piece(piecesIn([run])![0]!);
+      else if (!isLent(run)) yield await this.layouts.packs.contents.piece(piecesIn([run])![0]!);
     // The source compares its checksum at its end.
     yield* reader.pieces();
   }

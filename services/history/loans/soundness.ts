@@ -18,7 +18,7 @@ export class Soundness {
       try {
         if (isSound === undefined && source.lender) {
           await this.spend(source.lender.sizeBytes);
-          await this.packs.checkLoose({ ...source, pack: source.pack }, source.lender);
+          await this.packs.contents.checkLoose({ ...source, pack: source.pack }, source.lender);
           isSound = true;
         } else if (isSound === undefined) {
           const file = await this.packs.file(source.pack);

@@ -3,7 +3,7 @@ import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/
 import type { OperationId } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
-import { type Block, BlockKind, type Compressed, type Sealed, sealCompressed } from "./block.js";
+import { type Block, BlockKind, type Compressed, type Sealed } from "./block.js";
 import { joined, sha256Of, xorOf } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import type { PackLocation } from "./entries.js";
@@ -11,7 +11,7 @@ import { encodeHeader, encodeTrailer } from "./envelope.js";
 import { keyOfPack } from "./keys.js";
 import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
-import { giveUp, inline } from "./work.js";
+import { giveUp, inline, type Work } from "./work.js";
 
 /** Half of this takes up to a fifth more space; twice this saves a tenth, and each read takes longer. */
 export const CONTENTS_BYTES_MAX = 512 * 1024;
@@ -21,7 +21,7 @@ const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
 const UNWRITTEN_BYTES_MAX = 256 * 1024;
 /** A block up to this size is compressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 32 * 1024;
-/** The blocks of contents that the thread has while the event loop fills the next one. */
+/** The blocks of contents that the threads have while the event loop fills the next one. */
 const SEALING_MAX = 4;
 /** The blocks that the directory does not list count from here, so that no two blocks of a file share a nonce. */
 const FIRST_UNLISTED = 2 ** 31;
@@ -79,12 +79,12 @@ export class BlockWriter {
     return place;
   }
 
-  /** Adds a whole block of contents, and returns its number. */
-  async addContents(compressed: Compressed): Promise<number> {
-    await this.endContents();
-    const block = this.blocks.length;
-    const { contents } = BlockKind;
-    await this.list(contents, sealCompressed(compressed, contents, { key: this.key, block }), NO_KEYS);
+  /** Adds a whole block of contents, and returns its number. Copies the bytes. */
+  async addContents({ bytes, rawBytes }: Compressed): Promise<number> {
+    await this.endContents(SEALING_MAX);
+    const block = this.blocks.length + this.sealing.length;
+    const copy = { bytes: giveUp(joined([bytes])), rawBytes };
+    this.enqueue(this.workFor(bytes)("sealCompressed", copy, BlockKind.contents, { key: this.key, block }));
     return block;
   }
 
@@ -122,12 +122,15 @@ export class BlockWriter {
     [this.chunks, this.chunksBytes] = [undefined, 0];
     if (raw) {
       const block = this.blocks.length + this.sealing.length;
-      const sealed = this.seal(BlockKind.contents, giveUp(raw), block).finally(() => freeBuffer(raw));
-      // Its turn reports a failure.
-      sealed.catch(() => undefined);
-      this.sealing.push(sealed);
+      this.enqueue(this.seal(BlockKind.contents, giveUp(raw), block).finally(() => freeBuffer(raw)));
     }
     while (this.sealing.length > leftMax) await this.list(BlockKind.contents, await this.sealing.shift()!, NO_KEYS);
+  }
+
+  private enqueue(sealed: Promise<Sealed>): void {
+    // `endContents` reports a failure.
+    sealed.catch(() => undefined);
+    this.sealing.push(sealed);
   }
 
   /** Adds a block that the directory lists. */
@@ -154,8 +157,11 @@ export class BlockWriter {
   }
 
   private seal(kind: BlockKind, raw: Uint8Array, block = this.blocks.length): Promise<Sealed> {
-    const work = raw.length > INLINE_BYTES_MAX ? this.packs.work : inline;
-    return work("seal", raw, kind, this.options.level, { key: this.key, block });
+    return this.workFor(raw)("seal", raw, kind, this.options.level, { key: this.key, block });
+  }
+
+  private workFor({ length }: Uint8Array): Work {
+    return length > INLINE_BYTES_MAX ? this.packs.work : inline;
   }
 
   /** Returns the offset of `bytes` in the file. */

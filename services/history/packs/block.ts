@@ -77,12 +77,12 @@ const inflate = (bytes: Uint8Array, rawBytes: number): Buffer =>
 export const decompress = ({ bytes, rawBytes }: Compressed): Buffer =>
   bytes.length < rawBytes ? inflate(bytes, rawBytes) : joined([bytes]);
 
-/** For a block whose contents the writer of the pack does not read back. The result shares no memory with `raw`. */
+/** For a block whose contents the writer of the pack does not read back. */
 export function compressChecked(raw: Uint8Array, level: number): Compressed {
   const compressed = compress(raw, level);
+  if (compressed.bytes === raw) return compressed;
   const back = decompress(compressed);
   assert(back.equals(raw), "a compressed block reads back");
-  if (compressed.bytes === raw) return { ...compressed, bytes: back };
   freeBuffer(back);
   return compressed;
 }
@@ -114,12 +114,14 @@ export function sealCompressed(
 /** The size of a block's raw bytes according to its header, which may be damaged. */
 export const rawBytesOf = (stored: Buffer): number => (stored.length < BLOCK_HEADER_BYTES ? 0 : stored.readUInt32LE(8));
 
+export const isSound = ({ stored, sha256 }: Sealed): boolean => sha256Of(stored).equals(sha256);
+
 export type Unreadable = "damaged" | "unknown codec";
 
 /** The raw bytes of a block. Nothing is decrypted or decompressed before its digest was compared. */
 export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | Unreadable {
   const stored = asBuffer(sealed.stored);
-  if (!sha256Of(stored).equals(sealed.sha256)) return "damaged";
+  if (!isSound(sealed)) return "damaged";
   const codec = stored.readUInt8(13);
   if (!(codec in Codec)) return "unknown codec";
   let plain = stored.subarray(BLOCK_HEADER_BYTES);

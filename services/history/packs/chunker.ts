@@ -1,13 +1,8 @@
-/** Content-defined chunking by FastCDC: an edit changes the chunks around it, and no others. */
-import { hash } from "node:crypto";
+import { chunkBitsOf, chunksIn, GEAR } from "../../model/chunk-boundaries.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 
 /** Contents up to this size are one chunk. */
 export const WHOLE_BYTES_MAX = 64 * 1024;
-const LARGE_BYTES = 64 * 1024 * 1024;
-
-/** Readers do not need this table. Changing it would only end deduplication against older packs. */
-const GEAR = Int32Array.from({ length: 256 }, (_, byte) => hash("sha256", Uint8Array.of(byte), "buffer").readInt32LE());
 
 /** Holds two of the largest chunks. */
 const PENDING_BYTES = 512 * 1024;
@@ -19,15 +14,14 @@ export class Chunker implements Disposable {
   private pendingBytes = 0;
 
   constructor(sizeBytes: number) {
-    // Chunks of 8 KiB on average, or of 64 KiB where their number would cost too much memory.
-    this.bits = sizeBytes > LARGE_BYTES ? 16 : 13;
+    this.bits = chunkBitsOf(sizeBytes);
     this.pending = Buffer.allocUnsafeSlow(Math.min(sizeBytes, PENDING_BYTES));
   }
 
   /** Yields the chunks that no later part can change. */
   *add(part: Uint8Array): Generator<Uint8Array> {
     for (let at = 0; at < part.length; ) {
-      if (this.pendingBytes === this.pending.length) yield* this.split(4 << this.bits);
+      if (this.pendingBytes === this.pending.length) yield* this.split(false);
       const some = part.subarray(at, at + this.pending.length - this.pendingBytes);
       this.pending.set(some, this.pendingBytes);
       this.pendingBytes += some.length;
@@ -37,36 +31,23 @@ export class Chunker implements Disposable {
 
   /** Yields the other chunks. */
   end(): Generator<Uint8Array> {
-    return this.split(1);
+    return this.split(true);
   }
 
   [Symbol.dispose](): void {
     freeBuffer(this.pending);
   }
 
-  private *split(restBytesMin: number): Generator<Uint8Array> {
+  private *split(isEnd: boolean): Generator<Uint8Array> {
     const bytes = this.pending.subarray(0, this.pendingBytes);
     let start = 0;
-    while (bytes.length - start >= restBytesMin) {
-      const end = endOfChunk(bytes, start, this.bits);
-      yield bytes.subarray(start, end);
-      start = end;
+    for (const chunk of chunksIn(bytes, this.bits, isEnd)) {
+      start += chunk.length;
+      yield chunk;
     }
     bytes.copyWithin(0, start);
     this.pendingBytes -= start;
   }
-}
-
-function endOfChunk(bytes: Uint8Array, start: number, bits: number): number {
-  const average = start + (1 << bits);
-  const end = Math.min(bytes.length, start + (4 << bits));
-  let rolling = 0;
-  for (let at = start + (1 << (bits - 2)); at < end; at++) {
-    rolling = ((rolling << 1) + GEAR[bytes[at]!]!) | 0;
-    // A boundary needs more zero bits before the average size than after it, which keeps sizes near the average.
-    if (rolling >>> (at < average ? 30 - bits : 34 - bits) === 0) return at + 1;
-  }
-  return end;
 }
 
 /** The rolling hash depends on so many bytes. */

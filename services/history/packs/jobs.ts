@@ -1,7 +1,7 @@
-import { compressChecked, decompress, seal, sumRanges, unseal } from "./block.js";
+import { compressChecked, decompress, isSound, seal, sealCompressed, sumRanges, unseal } from "./block.js";
 
 /** The steps that take processor time. They are pure functions, so any thread can run them. */
-const JOBS = { seal, unseal, sumRanges, compressChecked, decompress };
+const JOBS = { seal, sealCompressed, isSound, unseal, sumRanges, compressChecked, decompress };
 export type Jobs = typeof JOBS;
 
 export interface PackJob {

@@ -1,6 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
-import { freeBuffer } from "../../model/spent-buffers.js";
 import { historyOf } from "../../volume/history-root.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
@@ -150,8 +149,9 @@ export class PackFile {
   /** Compares a block on the volume with its digest, without decompressing it. */
   async check(block: Block): Promise<void> {
     const stored = await this.stored(block);
-    if (!sha256Of(stored).equals(block.sha256)) throw this.damaged(block);
-    if (block.length > PIECE_BYTES_MAX) freeBuffer(stored);
+    const isLarge = block.length > INLINE_BYTES_MAX;
+    const [sealed] = this.sealed(block, isLarge ? giveUp(stored) : stored);
+    if (!(await (isLarge ? this.dependencies.work : inline)("isSound", sealed))) throw this.damaged(block);
   }
 
   private stored({ offset, length }: Block): Promise<Buffer> {

@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
 import { LRUCache } from "lru-cache";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
@@ -11,11 +10,11 @@ import type { OperationRecord } from "../../model/record.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
 import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
-import { objectNameOf } from "../../storage/objects/store.js";
-import { unless, type Volume } from "../../volume/volume.js";
+import type { Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { mayHavePath, notePaths } from "./block-paths.js";
-import { joined, sha256Of } from "./bytes.js";
+import { joined } from "./bytes.js";
+import { ContentReader } from "./content-reader.js";
 import type { PackDependencies } from "./dependencies.js";
 import {
   decodeChange,
@@ -28,14 +27,7 @@ import {
   signatureOf,
 } from "./entries.js";
 import type { PackKey } from "./keys.js";
-import {
-  type CoveredRange,
-  PackDamagedError,
-  type PackedChange,
-  type PackedPath,
-  type PackRef,
-  type Piece,
-} from "./pack.js";
+import { type CoveredRange, PackDamagedError, type PackedChange, type PackedPath, type PackRef } from "./pack.js";
 import { PackFile } from "./pack-file.js";
 import { stamped } from "./stamp.js";
 import { StoredPath } from "./stored-path.js";
@@ -47,8 +39,6 @@ const DIRECTORIES_BYTES_MAX = CACHES.packDirectories.limit;
 const DIRECTORY_ENTRY_BYTES = 256;
 /** What a directory counts at least, so that those of small packs that were merged away do not pile up. */
 const DIRECTORY_BYTES_MIN = 128 * 1024;
-/** The most that `read` yields at once. */
-const YIELD_BYTES = 256 * 1024;
 
 const RECENT_MAX = 4;
 
@@ -75,7 +65,7 @@ export class Packs implements PackDependencies {
     unitsOf: ({ blocks }) =>
       Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
   });
-  private readonly contents = new Cache<string, Buffer>("packContents", { unitsOf: ({ buffer }) => buffer.byteLength });
+  readonly contents: ContentReader = new ContentReader(this);
   private readonly tables = new Cache<string, Buffer>("packTables", { unitsOf: ({ buffer }) => buffer.byteLength });
   /** The sweep asks for the receipt of each object, and one move may have a thousand. Held weakly, so they need no budget. */
   private readonly decoded = new LRUCache<string, WeakRef<OperationRecord>>({ max: DECODED_MAX });
@@ -268,55 +258,8 @@ export class Packs implements PackDependencies {
     }
   }
 
-  /**
-   * The bytes of a content from `offset` on, `limit` at most, each part in a buffer of its own. Every block is checked
-   * before it is used. A read of all bytes also compares the content's digest, if it has one, before its last part.
-   */
-  async *read(
-    content: { readonly sha256?: Uint8Array; readonly sizeBytes: number },
-    pieces: readonly Piece[],
-    offset = 0,
-    limit = Number.POSITIVE_INFINITY,
-  ): AsyncGenerator<Uint8Array> {
-    const mismatch = () => new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
-    if (pieces.reduce((sum, { length }) => sum + length, 0) !== content.sizeBytes) throw mismatch();
-    const end = Math.min(content.sizeBytes, offset + limit);
-    const { sha256 } = content;
-    const expected = offset === 0 && end === content.sizeBytes ? sha256 : undefined;
-    // For a small content, a Hash object costs more than the hashing.
-    const digest = expected && end > YIELD_BYTES ? createHash("sha256") : undefined;
-    if (!expected)
-      for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
-        await this.checkLoose(piece, piece.lender ?? { sha256: sha256!, sizeBytes: content.sizeBytes });
-    let [index, pieceAt] = [0, 0];
-    for (let position = offset; position < end; ) {
-      const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
-      for (let filled = 0; filled < part.length; ) {
-        while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
-        const [piece, at] = [pieces[index]!, position + filled - pieceAt];
-        filled += piece.object
-          ? await readLoose(this.volume, piece, at, part.subarray(filled))
-          : (await this.piece(piece)).copy(part, filled, at);
-      }
-      position += part.length;
-      digest?.update(part);
-      if (position === end && expected && !(digest?.digest() ?? sha256Of(part)).equals(expected)) throw mismatch();
-      yield part;
-    }
-  }
-
-  /** No digest of a block covers a loose content, so a part of it is used only after a read of the whole. */
-  async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["lender"]>): Promise<void> {
-    for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
-  }
-
-  /** The bytes of a piece, as a view of a cached block. */
-  async piece({ pack, block: number, offset, length }: Piece): Promise<Buffer> {
-    const file = await this.file(pack);
-    const block = file.blocks[number];
-    const bytes = block && (await this.cached(file, block)).subarray(offset, offset + length);
-    if (bytes?.length !== length) throw new PackDamagedError(pack.name, 0, "a piece lies outside its block");
-    return bytes;
+  read(...range: Parameters<ContentReader["read"]>): AsyncGenerator<Uint8Array> {
+    return this.contents.read(...range);
   }
 
   /** The entry of the path itself. */
@@ -344,10 +287,9 @@ export class Packs implements PackDependencies {
   }
 
   private cached(file: PackFile, block: Block): Promise<Buffer> {
-    const cache = block.kind === BlockKind.contents ? this.contents : this.tables;
     // By its place: a salvaged pack has a block that never reads under the number of a sound one.
     const key = cacheKeyOf(block, () => `${file.ref.name}/${block.offset}/${block.length}`);
-    return cache.load(key, () => file.read(block));
+    return this.tables.load(key, () => file.read(block));
   }
 }
 
@@ -384,16 +326,4 @@ async function scanned(file: PackFile, block: Block, { onDamage, throttle }: Sca
     onDamage(error);
     return undefined;
   }
-}
-
-/** Reads a piece that lies in an object, from its byte `at` on, as far as `into` has room. Returns how many bytes. */
-async function readLoose(volume: Volume, piece: Piece, at: number, into: Uint8Array): Promise<number> {
-  const name = objectNameOf(piece.object ?? "");
-  const wanted = into.subarray(0, piece.length - at);
-  const read = async (): Promise<number> => {
-    await using handle = await volume.openRead(volume.control(name));
-    return await handle.read(wanted, piece.offset + at);
-  };
-  if ((await unless(["ENOENT"], read())) === wanted.length) return wanted.length;
-  throw new PackDamagedError(piece.pack.name, 0, `a content that it has left in ${name} is missing or cut short`);
 }

@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { Threads } from "../../model/threads.js";
 import { buffersIn, type Jobs, runJob } from "./jobs.js";
 
@@ -18,17 +19,19 @@ export function giveUp<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
 /** On the event loop: for small jobs, and for simulations, whose order of steps must not depend on a thread. */
 export const inline: Work = async (name, ...values) => runJob({ name, values }) as never;
 
-/** Jobs that the thread has at once, so that it does not wait for the event loop between two of them. */
+/** Each takes about 10 MiB. The event loop and the threads that scan or stage need cores, too. */
+const THREADS_MAX = 2;
+/** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
 const JOBS_AHEAD_MAX = 64;
 
-const thread = new Threads({
+const threads = new Threads({
   filename: new URL("./worker.js", import.meta.url).href,
-  maxThreads: 1,
+  maxThreads: Math.min(THREADS_MAX, availableParallelism()),
   concurrentTasksPerWorker: JOBS_AHEAD_MAX,
 });
 
-/** On one thread of the process, not on Node's pool: the flushes of callers must not wait behind compression. */
+/** On threads of their own, not on Node's pool: the flushes of callers must not wait behind compression. */
 export const inThread: Work = async (name, ...values) => {
   const transferList = values.flatMap(buffersIn).filter((buffer) => given.has(buffer));
-  return await thread.run({ name, values }, transferList);
+  return await threads.run({ name, values }, transferList);
 };

@@ -1,4 +1,4 @@
-/** The thread behind `inThread`. Tinypool calls the default export for each job. */
+/** A thread behind `inThread`. Tinypool calls the default export for each job. */
 import { Tinypool } from "tinypool";
 import { buffersIn, type PackJob, runJob } from "./jobs.js";
 

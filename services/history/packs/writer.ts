@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
+import { ChunkCutter, type ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
 import { lengthOf, type RevisionId, type Run } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
@@ -90,16 +91,21 @@ export class PackWriter implements AsyncDisposable {
    * writer can go on after those, but not after a failure of its own file.
    *
    * `isDigested` says that `read` itself fails unless its bytes have the digest of the content.
+   *
+   * With the `list` of a content above WHOLE_BYTES_MAX, the writer computes no digest. It must not go on after a
+   * mismatch then, since it may have stored a chunk under the digest of other bytes.
    */
   async addContent(
     { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
     read: () => Parts,
     isDigested = false,
+    list?: ChunkList,
   ): Promise<AddedContent> {
     const digest = asKey(sha256);
     const known = this.contents.get(digest);
     if (known?.sizeBytes === sizeBytes) return known;
-    using chunker = sizeBytes > WHOLE_BYTES_MAX ? new Chunker(sizeBytes) : undefined;
+    const cutter = list && new ChunkCutter(list);
+    using chunker = sizeBytes > WHOLE_BYTES_MAX && !cutter ? new Chunker(sizeBytes) : undefined;
     // For a small content, a Hash object costs more than the hashing.
     const found = chunker && !isDigested ? createHash("sha256") : undefined;
     const chunks: Chunk[] = [];
@@ -111,15 +117,16 @@ export class PackWriter implements AsyncDisposable {
       found?.update(part);
       if (part.length > 0) crc = crc32c(part, crc);
       if (chunker) await this.addChunks(chunker.add(part), chunks);
-      else parts.push(part);
+      else if (!cutter) parts.push(part);
+      else for (const [bytes, key] of cutter.add(part)) chunks.push(await this.chunks.add(bytes, key, chunks.at(-1)));
       spend(part.length);
       await this.throttle.spend(part.length);
     }
     const whole = parts.length === 1 ? parts[0]! : joined(parts);
-    if (readBytes !== sizeBytes || (chunker ? found?.digest() : sha256Of(whole))?.equals(sha256) === false)
-      throw new ContentMismatchError();
+    const matches = list ? crc === list.crc : (chunker ? found?.digest() : sha256Of(whole))?.equals(sha256);
+    if (readBytes !== sizeBytes || matches === false) throw new ContentMismatchError();
     if (chunker) await this.addChunks(chunker.end(), chunks);
-    else if (sizeBytes > 0) chunks.push(await this.chunks.add(whole, digest, undefined));
+    else if (whole.length > 0) chunks.push(await this.chunks.add(whole, digest, undefined));
     // A copy of the list has no spare room.
     const added = { digest, sizeBytes, chunks: chunks.slice(), crc };
     this.contents.set(digest, added);

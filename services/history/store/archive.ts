@@ -20,6 +20,7 @@ import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage
 import { HeadTables } from "../heads/head-tables.js";
 import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
+import { DigestCheck } from "../packs/digest-check.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
 import { isBorrowed, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
 import { changeIn, heldIn, joined, piecesSeenOf, recordOf } from "../packs/packed-change.js";
@@ -272,7 +273,8 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  async *read(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
+  async *read(content: Content, from: number, to: number, skipsDigest = false): AsyncGenerator<Uint8Array> {
+    const digest = skipsDigest ? undefined : DigestCheck.of(content, from, to);
     const seen = piecesSeenOf(content);
     if (!seen) await this.refresh();
     for (let position = from; ; ) {
@@ -281,7 +283,7 @@ export class Archive implements Packed, PackedContents {
         const isListed = seen?.every(({ pack }) => manifest.packs.some((each) => isSamePack(each, pack)));
         const pieces = isListed ? seen : await this.piecesOf(manifest, content);
         if (!pieces) throw await this.whyMissing(content);
-        for await (const chunk of this.packs.read(content, pieces, position, to - position)) {
+        for await (const chunk of this.packs.read(content, pieces, position, to - position, { digest })) {
           position += chunk.length;
           yield chunk;
         }

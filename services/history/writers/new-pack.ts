@@ -1,5 +1,6 @@
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { entriesOf } from "../../index/redis/entries.js";
+import type { ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
 import type { RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
@@ -124,9 +125,14 @@ export class NewPack implements AsyncDisposable {
     );
   }
 
+  /** As `PackWriter.expect`, for contents that are added before their path. */
+  expect(contents: number): void {
+    this.writer.expect(contents);
+  }
+
   /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
-  addContent(content: Content, bytes: Bytes, isDigested = false): Promise<AddedBody | Error> {
-    return this.unlessDamaged(this.writer.addContent(content, bytes, isDigested));
+  addContent(content: Content, bytes: Bytes, isDigested = false, list?: ChunkList): Promise<AddedBody | Error> {
+    return this.unlessDamaged(this.writer.addContent(content, bytes, isDigested, list));
   }
 
   /** The same for a content that borrows. */

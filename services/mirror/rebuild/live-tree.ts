@@ -241,7 +241,7 @@ export class LiveTree {
     let at = 0;
     if (pieces.some(({ object }) => object))
       for await (const part of packs.read(file.content, pieces)) at += Buffer.from(part).copy(bytes, at);
-    else for (const piece of pieces) at += (await packs.piece(piece)).copy(bytes, at);
+    else for (const piece of pieces) at += (await packs.contents.piece(piece, bytes.subarray(at))).length;
     if (at !== bytes.length || !hash("sha256", bytes, "buffer").equals(file.content.sha256))
       throw new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
   }

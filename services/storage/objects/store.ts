@@ -24,8 +24,11 @@ export interface PackedContents {
   holds(content: Content): Promise<boolean>;
   /** Whether a packed content has borrowed so often that it is slow to read. */
   isScattered(content: Content): Promise<boolean>;
-  /** Throws ContentCorruptError, or BACKUP_VERSION if retention has removed the revision meanwhile. */
-  read(content: Content, from: number, to: number): AsyncIterable<Uint8Array>;
+  /**
+   * Checks each block, and the digest of a whole content unless `skipsDigest`. Throws ContentCorruptError, or
+   * BACKUP_VERSION if retention has removed the revision meanwhile.
+   */
+  read(content: Content, from: number, to: number, skipsDigest?: boolean): AsyncIterable<Uint8Array>;
 }
 
 /**
@@ -159,8 +162,7 @@ export class Store {
       return yield* isWhole ? digested(chunks, content, "the revisions that it is a delta of") : chunks;
     }
     const where = `object ${body.object}`;
-    // The packs compare the digest of a whole content, unless they change between two of its chunks.
-    if (body.packed && (!isWhole || sizeBytes <= CHUNK_BYTES)) return yield* this.packed.read(content, from, to);
+    if (body.packed) return yield* this.packed.read(content, from, to);
     if (isWhole) return yield* digested(this.readUnchecked(content, from, to), content, where);
     // Without checksums of blocks, only the whole can be checked (I9).
     if (!body.sums) return yield* partOf(this.read(content), from, to);
@@ -168,6 +170,15 @@ export class Store {
     const damaged = () => new ContentCorruptError(where);
     const blocks = checkedBlocks(this.readUnchecked(content, start, end), body.sums, start, damaged);
     yield* partOf(blocks, from - start, to - start);
+  }
+
+  /**
+   * All bytes of `content`, for a caller that compares their SHA-256 at their destination. That of a packed content is
+   * not computed here as well, since the digests of its blocks already keep damage from being served (I9).
+   */
+  readUndigested(content: Content): AsyncIterable<Uint8Array> {
+    const { body, sizeBytes } = content;
+    return "object" in body && body.packed ? this.packed.read(content, 0, sizeBytes, true) : this.read(content);
   }
 
   /** For a caller that checks the bytes itself. */

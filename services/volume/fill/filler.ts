@@ -1,7 +1,9 @@
+import { addAbortListener } from "node:events";
 import { constants } from "node:fs";
 import { availableParallelism } from "node:os";
+import type { ChunkList } from "../../model/chunk-list.js";
 import { Threads } from "../../model/threads.js";
-import { failed } from "../handle.js";
+import { failed, PosixHandle } from "../handle.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";
 import { pool } from "../pool.js";
@@ -9,7 +11,7 @@ import { pulse } from "../pulse.js";
 import { isSpending } from "../spending.js";
 import { unpackStat } from "../stat.js";
 import { type ThreadVolume, threadVolumes } from "../thread.js";
-import type { Stat, Volume } from "../volume.js";
+import type { Handle, Stat, Volume } from "../volume.js";
 import { Fallbacks, type Warn } from "./fallbacks.js";
 import type {
   Answered,
@@ -42,7 +44,9 @@ const threadsOf = (maxThreads: number, concurrentTasksPerWorker = 1): Threads =>
 function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
   const steps: readonly FillStep[] = job.to === "fill" || job.to === "stage" ? job.steps : [];
   const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
-  return pulse.watch(threads.run(job, [...new Set(buffers)] as ArrayBuffer[]));
+  const result = threads.run<Result>(job, [...new Set(buffers)] as ArrayBuffer[]);
+  // A read-back takes as long as its file is large, which must not look like a volume that hangs.
+  return job.to === "read back" ? result : pulse.watch(result);
 }
 
 /**
@@ -83,6 +87,7 @@ export interface Made {
   readonly stat: Stat;
   readonly sha256?: Uint8Array | undefined;
   readonly bytes?: Uint8Array | undefined;
+  readonly chunkList?: ChunkList | undefined;
 }
 
 export interface Look {
@@ -100,6 +105,9 @@ const fallbacks = new WeakMap<ThreadVolume, Fallbacks>();
 
 const digestOf = (text: string | undefined): Buffer | undefined =>
   text === undefined ? undefined : Buffer.from(text, "latin1");
+
+const madeOf = (packed: PackedMade | undefined): Made | undefined =>
+  packed && { stat: unpackStat(packed[0]), sha256: digestOf(packed[1]), bytes: packed[2], chunkList: packed[3] };
 
 /**
  * The same threads and calls for a volume that is served: a large transaction looks at, stages and removes many entries in
@@ -142,9 +150,19 @@ export class VolumeFiller {
       return arena.subarray(end - part.length, end);
     };
     const steps = given.map((step) => (step.is === "file" ? { ...step, bytes: step.bytes.map(copyOf) } : step));
-    return (await this.run<PackedMade>({ to: "stage", ...this.directories, steps })).map(
-      (each) => each && { stat: unpackStat(each[0]), sha256: digestOf(each[1]), bytes: each[2] },
-    );
+    return (await this.run<PackedMade>({ to: "stage", ...this.directories, steps })).map(madeOf);
+  }
+
+  /** `Handle.inspect` for a large file, off the event loop. Throws the reason of `signal`. */
+  async readBack(file: Handle, sizeBytes: number, listsChunks: boolean, signal: AbortSignal) {
+    if (!(file instanceof PosixHandle)) return undefined;
+    const cancelled = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    // A dependent signal, because Node warns of more than ten listeners on one.
+    using _listener = addAbortListener(AbortSignal.any([signal]), () => Atomics.store(cancelled, 0, 1));
+    const step = { fd: file.fd, sizeBytes, listsChunks, cancelled };
+    const [packed] = await this.run<PackedMade>({ to: "read back", steps: [step] });
+    signal.throwIfAborted();
+    return madeOf(packed);
   }
 
   remove(steps: readonly Removal[]): Promise<(Removed | undefined)[]> {

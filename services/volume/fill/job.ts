@@ -1,6 +1,7 @@
 /** What travels to the threads of a `Filler`, and back. */
 
 import type { DirectoryRights } from "../../model/acl.js";
+import type { ChunkList } from "../../model/chunk-list.js";
 import type { FilePath } from "../../model/path.js";
 import type { PackedStat } from "../stat.js";
 import type { Attributes, Direction, FileOwner } from "../volume.js";
@@ -37,10 +38,24 @@ export type FillStep = { readonly path: string } & (
 );
 
 /** The steps that stage a whole file. Their paths lie below `.safefile/`. */
-export type StageStep = FillStep & { readonly is: "file" | "copy" | "hard link" };
+export type StageStep = FillStep & { readonly is: "file" | "copy" | "hard link"; readonly listsChunks?: boolean };
 
 /** A staged file as it read back. A hard link has no digest. */
-export type PackedMade = readonly [stat: PackedStat, sha256: string | undefined, bytes: Uint8Array | undefined];
+export type PackedMade = readonly [
+  stat: PackedStat,
+  sha256: string | undefined,
+  bytes: Uint8Array | undefined,
+  chunkList?: ChunkList | undefined,
+];
+
+/** Reads back a staged file that the caller has written, and keeps open. */
+export interface ReadBackStep {
+  readonly fd: number;
+  readonly sizeBytes: number;
+  readonly listsChunks: boolean;
+  /** In shared memory. The step ends without an answer once its only element is not zero. */
+  readonly cancelled: Int32Array;
+}
 
 export interface FillProblem {
   readonly path: string;
@@ -87,6 +102,7 @@ export interface Answered<Answer> {
 
 export type FillJob =
   | { readonly to: "fill"; readonly root: number; readonly steps: readonly FillStep[] }
+  | { readonly to: "read back"; readonly steps: readonly [ReadBackStep] }
   | ({ readonly root: number; readonly control: number } & (
       | { readonly to: "stage"; readonly steps: readonly StageStep[] }
       | { readonly to: "look"; readonly steps: readonly LookStep[] }

@@ -2,9 +2,11 @@
 
 import { hash } from "node:crypto";
 import fs, { constants } from "node:fs";
+import { ChunkLister } from "../../model/chunk-list.js";
 import { allowedForOwner } from "../../model/file-metadata.js";
 import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import { baseNameOf } from "../../model/path.js";
+import { freeBuffer } from "../../model/spent-buffers.js";
 import { hasSystemXattr, NO_XATTRS } from "../../model/xattrs.js";
 import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
@@ -17,6 +19,7 @@ import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, type XattrWrite } 
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR, tryXattrsOfSync } from "../xattrs.js";
 import { call, tryCall } from "./at-calls.js";
 import type { Answered, Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
+import { readBack } from "./read-back.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
 
 const FICLONE = 0x40049409;
@@ -40,6 +43,7 @@ const UNSAFE = new RegExp(`(^|/)\\.{0,2}(/|$)|^\\${CONTROL}(/|$)|\\0`);
 
 export function carryOut(job: FillJob): unknown {
   if (job.to === "fill") return new SyncFill(job.root).run(job.steps);
+  if (job.to === "read back") return readBack(job.steps[0]);
   using live = new SyncLiveTree(job.root, job.control);
   if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
   if (job.to === "look") return answersTo(job.steps, (step) => live.look(step));
@@ -93,6 +97,7 @@ class SyncFill {
     try {
       return answersTo(steps, (step) => this.stage(step, live));
     } finally {
+      for (const step of steps) if (step.is === "file") step.bytes.forEach(freeBuffer);
       this.release();
     }
   }
@@ -121,7 +126,9 @@ class SyncFill {
     if (problem) throw new Error(problem.why);
     const bytes = readScratchSync(fd, stat.sizeBytes);
     const isRead = step.is === "copy" && step.isRead;
-    return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined];
+    const lister = step.listsChunks ? new ChunkLister(bytes.length) : undefined;
+    lister?.add(bytes, true);
+    return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined, lister?.end()];
   }
 
   private placeOf({ path }: FillStep): [at: number, name: string] {

@@ -73,7 +73,7 @@ export async function readOf(
   ref: PackRef,
   path: string,
   revision: number,
-  ...range: number[]
+  ...range: [offset?: number, limit?: number]
 ): Promise<Buffer> {
   const found = await packs.find(ref, path as FilePath, { revision });
   assert(found && found.body !== "lost" && !isBorrowed(found.body));

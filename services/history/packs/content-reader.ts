@@ -1,0 +1,80 @@
+import { objectNameOf } from "../../storage/objects/store.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { ContentBlocks } from "./content-blocks.js";
+import { DigestCheck } from "./digest-check.js";
+import { PackDamagedError, type PackRef, type Piece } from "./pack.js";
+import type { PackFile } from "./pack-file.js";
+
+/** The most that `read` yields at once. */
+const YIELD_BYTES = 256 * 1024;
+
+/** Joins the pieces of packed contents. It throws what `Packs` throws. */
+export class ContentReader {
+  private readonly blocks = new ContentBlocks();
+
+  constructor(private readonly packs: { readonly volume: Volume; file(ref: PackRef): Promise<PackFile> }) {}
+
+  clear(): void {
+    this.blocks.clear();
+  }
+
+  /**
+   * The bytes of a content from `offset` on, `limit` at most, each part in a buffer of its own. Every block is checked
+   * before it is used. `digest` is compared before the last part. By default a read of all bytes has one.
+   */
+  async *read(
+    content: { readonly sha256?: Uint8Array; readonly sizeBytes: number },
+    pieces: readonly Piece[],
+    offset = 0,
+    limit = Number.POSITIVE_INFINITY,
+    { digest } = { digest: DigestCheck.of(content, offset, offset + limit) },
+  ): AsyncGenerator<Uint8Array> {
+    const { sha256, sizeBytes } = content;
+    const mismatch = () => new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
+    if (pieces.reduce((sum, { length }) => sum + length, 0) !== sizeBytes) throw mismatch();
+    const end = Math.min(sizeBytes, offset + limit);
+    if (!digest && pieces.some(({ object }) => object))
+      for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
+        await this.checkLoose(piece, piece.lender ?? { sha256: sha256!, sizeBytes });
+    const readsAhead = end - offset === sizeBytes;
+    let index = 0;
+    let pieceAt = 0;
+    for (let position = offset; position < end; ) {
+      const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
+      for (let filled = 0; filled < part.length; ) {
+        while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
+        const piece = pieces[index]!;
+        const at = position + filled - pieceAt;
+        filled += piece.object
+          ? await readLoose(this.packs.volume, piece, at, part.subarray(filled))
+          : await this.blocks.copy(await this.packs.file(piece.pack), piece, at, part.subarray(filled), readsAhead);
+      }
+      position += part.length;
+      if (position < end) digest?.add(part);
+      else if (digest && !digest.matchesWith(part)) throw mismatch();
+      yield part;
+    }
+  }
+
+  /** No digest of a block covers a loose content, so a part of it is used only after a read of the whole. */
+  async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["lender"]>): Promise<void> {
+    for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
+  }
+
+  /** Copies a piece that lies in a block, as far as `into` has room. Returns the copy. */
+  async piece(piece: Piece, into: Buffer = Buffer.allocUnsafe(piece.length)): Promise<Buffer> {
+    return into.subarray(0, await this.blocks.copy(await this.packs.file(piece.pack), piece, 0, into));
+  }
+}
+
+/** Reads a piece that lies in an object, from its byte `at` on, as far as `into` has room. Returns how many bytes. */
+async function readLoose(volume: Volume, piece: Piece, at: number, into: Uint8Array): Promise<number> {
+  const name = objectNameOf(piece.object ?? "");
+  const wanted = into.subarray(0, piece.length - at);
+  const read = async (): Promise<number> => {
+    await using handle = await volume.openRead(volume.control(name));
+    return await handle.read(wanted, piece.offset + at);
+  };
+  if ((await unless(["ENOENT"], read())) === wanted.length) return wanted.length;
+  throw new PackDamagedError(piece.pack.name, 0, `a content that it has left in ${name} is missing or cut short`);
+}

@@ -1,0 +1,36 @@
+/** Content-defined chunking by FastCDC: an edit changes the chunks around it, and no others. */
+import { hash } from "node:crypto";
+
+const LARGE_BYTES = 64 * 1024 * 1024;
+
+/** Readers do not need this table. Changing it would only end deduplication against older packs. */
+export const GEAR = Int32Array.from({ length: 256 }, (_, byte) =>
+  hash("sha256", Uint8Array.of(byte), "buffer").readInt32LE(),
+);
+
+/** Chunks have 2 ** bits bytes on average: 8 KiB, or 64 KiB where their number would cost too much memory. */
+export const chunkBitsOf = (sizeBytes: number): number => (sizeBytes > LARGE_BYTES ? 16 : 13);
+
+/** Yields the chunks at the start of `bytes`. Unless the content ends there, it leaves what later bytes may change. */
+export function* chunksIn(bytes: Uint8Array, bits: number, isEnd: boolean): Generator<Uint8Array> {
+  for (let start = 0; bytes.length - start >= (isEnd ? 1 : 4 << bits); ) {
+    const end = endOfChunk(bytes, start, bits);
+    yield bytes.subarray(start, end);
+    start = end;
+  }
+}
+
+function endOfChunk(bytes: Uint8Array, start: number, bits: number): number {
+  const gear = GEAR;
+  const end = Math.min(bytes.length, start + (4 << bits));
+  const average = start + (1 << bits);
+  // A boundary needs more zero bits before the average size than after it, which keeps sizes near the average.
+  const earlyMask = -1 << (30 - bits);
+  const lateMask = -1 << (34 - bits);
+  let rolling = 0;
+  for (let at = start + (1 << (bits - 2)); at < end; at++) {
+    rolling = ((rolling << 1) + gear[bytes[at]!]!) | 0;
+    if ((rolling & lateMask) === 0 && (at >= average || (rolling & earlyMask) === 0)) return at + 1;
+  }
+  return end;
+}

@@ -1,0 +1,66 @@
+import { hash } from "node:crypto";
+import { crc32c } from "@node-rs/crc32";
+import { chunkBitsOf, chunksIn } from "./chunk-boundaries.js";
+
+const DIGEST_BYTES = 32;
+
+/** The chunks of a content. The thread that computes its SHA-256 lists them, from the very same bytes. */
+export interface ChunkList {
+  readonly lengths: Uint32Array;
+  /** The SHA-256 of each, joined. */
+  readonly digests: Uint8Array;
+  /** CRC-32C of the content. It shows whether a second read has the same bytes. */
+  readonly crc: number;
+}
+
+/** Makes the list of one content. */
+export class ChunkLister {
+  private readonly lengths: number[] = [];
+  private readonly digests: string[] = [];
+  private crc = 0;
+
+  constructor(private readonly sizeBytes: number) {}
+
+  /** Returns the whole chunks at the start of `bytes`. The next call must begin with the rest. */
+  add(bytes: Uint8Array, isEnd: boolean): Uint8Array {
+    let takenBytes = 0;
+    for (const chunk of chunksIn(bytes, chunkBitsOf(this.sizeBytes), isEnd)) {
+      this.lengths.push(chunk.length);
+      this.digests.push(hash("sha256", chunk, "binary"));
+      takenBytes += chunk.length;
+    }
+    const taken = bytes.subarray(0, takenBytes);
+    if (takenBytes > 0) this.crc = crc32c(taken, this.crc);
+    return taken;
+  }
+
+  end(): ChunkList {
+    const digests = Buffer.allocUnsafeSlow(DIGEST_BYTES * this.digests.length);
+    for (const [at, digest] of this.digests.entries()) digests.write(digest, DIGEST_BYTES * at, "latin1");
+    return { lengths: Uint32Array.from(this.lengths), digests, crc: this.crc };
+  }
+}
+
+/** Cuts a content by its list, as its parts arrive. Only a chunk that spans two parts is copied. */
+export class ChunkCutter {
+  private readonly digests: Buffer;
+  private index = 0;
+  private begun: Uint8Array = new Uint8Array();
+
+  constructor(private readonly list: ChunkList) {
+    this.digests = Buffer.from(list.digests.buffer, list.digests.byteOffset, list.digests.length);
+  }
+
+  *add(part: Uint8Array): Generator<[bytes: Uint8Array, digest: string]> {
+    for (let at = 0; at < part.length && this.index < this.list.lengths.length; ) {
+      const length = this.list.lengths[this.index]!;
+      const some = part.subarray(at, at + length - this.begun.length);
+      at += some.length;
+      const bytes = some.length === length ? some : Buffer.concat([this.begun, some]);
+      if (bytes !== some) this.begun = bytes.length < length ? bytes : new Uint8Array();
+      if (bytes.length < length) return;
+      const start = DIGEST_BYTES * this.index++;
+      yield [bytes, this.digests.toString("latin1", start, start + DIGEST_BYTES)];
+    }
+  }
+}
