@@ -135,13 +135,14 @@ export class Reading {
     path: string,
     { sizeBytes: size, warnings, pointNote, unsteady, chunks }: Export,
     call: Call,
+    skipsDigest: boolean,
   ): AsyncGenerator<DownloadMessage> {
     const sizeBytes = BigInt(size);
     const marks = { unsteadyPaths: unsteady.first, unsteadyCount: BigInt(unsteady.count) };
     yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings, pointNote, ...marks });
-    const digest = createHash("sha256");
+    const digest = skipsDigest ? undefined : createHash("sha256");
     const sentBytes = yield* chunksOf(chunks, [0, size], call, digest);
-    yield trailerOf(sentBytes, digest.digest());
+    yield trailerOf(sentBytes, digest?.digest());
   }
 }
 

@@ -39,9 +39,15 @@ export async function sideOf({ volume, revisions, store }: PastDependencies, ent
 }
 
 /** The bytes of a stored content. Damage is reported as that of the revision. */
-export async function* readRevision(store: Store, content: Content, path: FilePath, revision: number) {
+export async function* readRevision(
+  store: Store,
+  content: Content,
+  path: FilePath,
+  revision: number,
+  skipsDigest = false,
+) {
   try {
-    yield* store.read(content);
+    yield* skipsDigest ? store.readUndigested(content) : store.read(content);
   } catch (error) {
     if (!(error instanceof ContentCorruptError)) throw error;
     throw new RevisionCorruptError({ path, revision, where: error.where }, error);

@@ -118,6 +118,19 @@ test("without a program that flushes all at once each file is flushed, and a fai
   assert.deepEqual([namesIn(`${dir}/f`), fs.readFileSync(`${dir}/f/a`, "utf8")], [["a"], "new"]);
 });
 
+test("a flush that fails beside the transfer fails the command, though the last one succeeds", async (t) => {
+  plant(`${volume}/early`, { large: "" });
+  fs.truncateSync(`${volume}/early/large`, 64 * 1024 * 1024);
+  const bin = await tempDir(cleanup);
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  process.env.PATH = `${bin}:${PATH}`;
+  const failingOnce = `#!/bin/sh\n[ "$2" -ef /proc ] && exit\necho >>${bin}/calls\n! mkdir ${bin}/failed`;
+  fs.writeFileSync(`${bin}/sync`, failingOnce, { mode: 0o755 });
+  const { code, stderr } = await get("early", `${dir}/early`);
+  assert.deepEqual([code, /could not be flushed/.test(stderr), fs.statSync(`${bin}/calls`).size], [1, true, 2], stderr);
+});
+
 /** Gets the tree `t` from a server whose export has one file with the bytes "wrong" and the digest of "right". */
 async function fromFake(t: TestContext, path: string) {
   const [fake, local] = [await FakeServer.start(Cleanup.of(t)), await tempDir(cleanup)];

@@ -56,6 +56,9 @@ exceptions:
   - why: These clients have no function for the two questions. Programs ask them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [ListDeletedRequest.summarize, ListCaptureSchedulesRequest.coverage_path]
+  - why: Only the command compares each file of an archive with its digest.
+    clients: [python]
+    fields: [ExportTreeRequest.skip_digests]
   - why: The client reads a revision by ReadRevision.
     clients: [typescript, go, python, java]
     fields: [ReadFileRequest.revision]

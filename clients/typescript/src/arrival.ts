@@ -22,21 +22,21 @@ export class Arrival {
   sha256: Uint8Array | undefined;
   readonly #path: string;
   readonly #start: number;
-  readonly #isWhole: boolean;
+  readonly #isDigested: boolean;
   readonly #hash = createHash("sha256");
   #at: number;
   /** Where the present stream began. */
   #streamStart: number;
   #ended = false;
 
-  constructor(first: ContentPart | undefined, path: string) {
+  constructor(first: ContentPart | undefined, path: string, skipsDigest = false) {
     if (first?.part.case !== "header") throw broken(path, "did not begin with a header");
     const { file, revision, offset, sizeBytes } = first.part.value;
     this.header = first.part.value;
     this.#path = path;
     this.#start = this.#streamStart = this.#at = Number(offset);
     this.sizeBytes = Number(sizeBytes);
-    this.#isWhole = offset === 0n && sizeBytes === ((file ?? revision)?.sizeBytes ?? -1n);
+    this.#isDigested = !skipsDigest && offset === 0n && sizeBytes === ((file ?? revision)?.sizeBytes ?? -1n);
   }
 
   /** Checks the next message and returns its bytes; undefined for the trailer. */
@@ -48,9 +48,9 @@ export class Arrival {
     if (Number(offset) !== this.#at) throw broken(this.#path, `jumped from byte ${this.#at} to ${offset}`);
     this.#at += data.length;
     if (this.#at - this.#start > this.sizeBytes) throw broken(this.#path, "held more bytes than it said");
-    if (this.#isWhole) this.#hash.update(data);
+    if (this.#isDigested) this.#hash.update(data);
     // The CRC32C is needed only where a SHA-256 may be missing at the end.
-    const hasDigest = this.#isWhole && this.#knownSha256.length > 0;
+    const hasDigest = this.#isDigested && this.#knownSha256.length > 0;
     if (!hasDigest && sum !== undefined && crc32c(data) !== sum) throw broken(this.#path, "was damaged on the way");
     return data;
   }
@@ -79,7 +79,7 @@ export class Arrival {
     }
     // The trailer of a resumed stream has no digest.
     const expected = trailer.sha256.length > 0 ? trailer.sha256 : this.#knownSha256;
-    if (!this.#isWhole || expected.length === 0) return;
+    if (!this.#isDigested || expected.length === 0) return;
     const sha256 = this.#hash.digest();
     if (!sha256.equals(expected)) throw broken(this.#path, "does not have the SHA-256 it came with");
     this.sha256 = sha256;

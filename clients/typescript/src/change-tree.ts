@@ -1,4 +1,4 @@
-import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { create, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
 import { mutationOptions } from "./call-options.js";
 import { present } from "./change.js";
@@ -8,6 +8,7 @@ import type { Content } from "./content.js";
 import { deferred } from "./deferred.js";
 import { type MutationOptions, type MutationResult, Stage } from "./gen/safefile/v1/common_pb.js";
 import {
+  type ChangeTreeRequest,
   ChangeTreeRequestSchema,
   type ChangeTreeResponse,
   type TreeOperation,
@@ -27,6 +28,7 @@ import {
   piecesOf,
   type TreeStep,
 } from "./tree-steps.js";
+import { encodeChunk } from "./upload-frame.js";
 
 /** The most paths of one large transaction. */
 export const TREE_PATHS_MAX = 250_000;
@@ -136,7 +138,7 @@ class TreeAttempt {
     private readonly options: TreeChangeOptions,
     private readonly settings: ImportSettings,
   ) {
-    this.#call = settings.channel.duplexStream(TreeService.method.changeTree);
+    this.#call = settings.channel.duplexStream(TreeService.method.changeTree, encodeRequest);
   }
 
   async run(): Promise<TreeResult> {
@@ -231,6 +233,13 @@ class TreeAttempt {
       metadata: { request_id: this.carried.requestId },
     });
   }
+}
+
+function encodeRequest(request: ChangeTreeRequest): Uint8Array {
+  if (request.part.case !== "chunk") return toBinary(ChangeTreeRequestSchema, request);
+  const { data, offset, crc32c } = request.part.value;
+  const field = ChangeTreeRequestSchema.field.chunk.number;
+  return encodeChunk(field, { data, offset: Number(offset), crc32c }, Buffer.allocUnsafe);
 }
 
 const ENDED = "The server ended the transaction without a result.";

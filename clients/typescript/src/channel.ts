@@ -195,11 +195,12 @@ export class Channel {
   /** Opens a stream with messages both ways. The caller must listen for its errors. */
   duplexStream<I extends DescMessage, O extends DescMessage>(
     method: DescMethodBiDiStreaming<I, O>,
+    encode = (message: MessageShape<I>): Uint8Array => toBinary(method.input, message),
   ): grpc.ClientDuplexStream<MessageShape<I>, MessageShape<O>> {
     return this.#begin(method.output, (client, decode) =>
       client.makeBidiStreamRequest(
         pathOf(method),
-        (message: MessageShape<I>) => view(toBinary(method.input, message)),
+        (message: MessageShape<I>) => view(encode(message)),
         decode,
         traced(),
         this.#options,

@@ -14,26 +14,29 @@ export function isReplayable(source: UploadSource): boolean {
 
 /** Cuts the source into chunks of exactly `chunkBytes`; only the last may be smaller. Passes empty pieces on. */
 export async function* chunksOf(source: UploadSource, chunkBytes: number): AsyncGenerator<Uint8Array> {
-  let held: Uint8Array[] = [];
+  let held: Buffer | undefined;
   let heldBytes = 0;
   for await (const piece of piecesOf(source)) {
     if (!(piece instanceof Uint8Array)) throw new TypeError("an upload is made of Uint8Array pieces, not of text");
     if (piece.length === 0 && !(source instanceof Uint8Array)) yield piece;
-    let rest = piece;
-    while (heldBytes + rest.length >= chunkBytes) {
-      const part = rest.subarray(0, chunkBytes - heldBytes);
-      yield heldBytes === 0 ? part : Buffer.concat([...held, part]);
-      rest = rest.subarray(part.length);
-      held = [];
+    for (let at = 0; at < piece.length; ) {
+      const part = piece.subarray(at, at + chunkBytes - heldBytes);
+      at += part.length;
+      if (part.length === chunkBytes) {
+        yield part;
+        continue;
+      }
+      // Copied, because the source may reuse its buffer.
+      held ??= Buffer.allocUnsafe(source instanceof Uint8Array ? part.length : chunkBytes);
+      held.set(part, heldBytes);
+      heldBytes += part.length;
+      if (heldBytes < chunkBytes) continue;
+      yield held;
+      held = undefined;
       heldBytes = 0;
     }
-    if (rest.length > 0) {
-      // Copied, because the source may reuse its buffer.
-      held.push(Buffer.from(rest));
-      heldBytes += rest.length;
-    }
   }
-  if (heldBytes > 0) yield held.length === 1 ? held[0]! : Buffer.concat(held);
+  if (held) yield held.subarray(0, heldBytes);
 }
 
 function piecesOf(source: UploadSource): Pieces {

@@ -279,7 +279,7 @@ export class SafefileClient extends ChangeCalls {
       idleMsMax: this.#channel.idleMsMax,
       answerMsMax: this.#deadlineMs(options),
       change: this.#change,
-      open: (path, start) => this.#open(path, options, start),
+      open: (path, start, skipsDigest) => this.#open(path, options, start, undefined, skipsDigest),
     };
   }
 
@@ -304,8 +304,9 @@ export class SafefileClient extends ChangeCalls {
     { signal }: CallOptions,
     start: () => Parameters<typeof Download.open>[0],
     resumption?: Resumption,
+    skipsDigest?: boolean,
   ): Promise<Download> {
-    const options = { path, idleMsMax: this.#channel.idleMsMax, signal };
+    const options = { path, idleMsMax: this.#channel.idleMsMax, signal, skipsDigest };
     return this.#channel.repeated(signal, () => Download.open(start(), options, resumption));
   }
 

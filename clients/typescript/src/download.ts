@@ -11,6 +11,8 @@ export interface DownloadOptions {
   readonly path: string;
   readonly idleMsMax: number;
   readonly signal: AbortSignal | undefined;
+  /** Checks the CRC32C of each chunk, and no SHA-256. */
+  readonly skipsDigest?: boolean | undefined;
 }
 
 /** What a download needs to go on after its stream broke. */
@@ -49,7 +51,7 @@ export class Download implements AsyncIterable<Uint8Array> {
     const parts = new Parts(call, options);
     const first = await parts.next();
     try {
-      return new Download(new Arrival(first, options.path), parts, options.path, resumption);
+      return new Download(new Arrival(first, options.path, options.skipsDigest), parts, options.path, resumption);
     } catch (error) {
       parts.cancel();
       throw error;

@@ -48,7 +48,7 @@ const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
 /** What one call needs of the client. */
 export interface Calling extends ImportSettings {
   readonly change: Change;
-  open(path: string, start: () => Parameters<typeof Download.open>[0]): Promise<Download>;
+  open(path: string, start: () => Parameters<typeof Download.open>[0], skipsDigest?: boolean): Promise<Download>;
 }
 
 /** The part of SafefileClient that is about revisions, retention, restore jobs and archives. */
@@ -305,14 +305,14 @@ export abstract class HistoryCalls {
 
   /** Opens a file or a tree as a tar archive. It is complete only once the iteration has ended without an error. */
   async exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
-    const { asOf, include = [], exclude = [], allowIncomplete } = options;
+    const { asOf, include = [], exclude = [], allowIncomplete, skipDigests } = options;
     const { channel, volume, open } = this.calling(options);
     // A replica that knows no snapshots would export the files as they are.
     if (asOf && "snapshot" in asOf)
       await this.call(SnapshotService.method.getSnapshot, { volume, name: asOf.snapshot }, options);
     const point = asOf && pointOf(asOf);
-    const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete };
-    return open(path || ".", () => channel.serverStream(methods().exportTree, request));
+    const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete, skipDigests };
+    return open(path || ".", () => channel.serverStream(methods().exportTree, request), skipDigests);
   }
 
   /**

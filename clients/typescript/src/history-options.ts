@@ -80,6 +80,11 @@ export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
   readonly exclude?: readonly string[];
   /** Leave out what cannot be exported, such as sockets and pipes. The download's `warnings` list it. */
   readonly allowIncomplete?: boolean;
+  /**
+   * Only for a caller that compares each file with the SHA-256 in its extended header. The archive is then checked by
+   * the CRC32C of its chunks, and the download has no `sha256`.
+   */
+  readonly skipDigests?: boolean;
 }
 
 export interface VerifyMirrorOptions extends Pick<CallOptions, "volume" | "signal"> {

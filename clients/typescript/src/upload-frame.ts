@@ -19,7 +19,7 @@ export function encodeUploadFrame(
   frame: UploadFrame,
   allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe,
 ): Buffer {
-  if ("data" in frame) return encodeChunk(frame, allocate);
+  if ("data" in frame) return encodeChunk(UploadFileRequestSchema.field.chunk.number, frame, allocate);
   const message = create(UploadFileRequestSchema, { part: { case: "header", value: frame.header } });
   const bytes = toBinary(UploadFileRequestSchema, message);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -29,14 +29,18 @@ export function encodeUploadFrame(
  * Encodes a chunk by hand, because nearly all bytes of an upload pass here: that takes one copy of the data instead of
  * three, and no buffer that grows by doubling. A test compares the bytes with those of `toBinary`.
  */
-function encodeChunk({ data, offset, crc32c }: UploadChunk, allocate: (sizeBytes: number) => Buffer): Buffer {
+export function encodeChunk(
+  field: number,
+  { data, offset, crc32c }: UploadChunk,
+  allocate: (sizeBytes: number) => Buffer,
+): Buffer {
   const innerBytes =
     (data.length > 0 ? 1 + varintBytes(data.length) + data.length : 0) +
     (offset > 0 ? 1 + varintBytes(offset) : 0) +
     (crc32c === undefined ? 0 : 5);
   const out = allocate(data.length + OVERHEAD_BYTES_MAX);
-  // UploadFileRequest.chunk = 2, length-delimited.
-  out[0] = 0x12;
+  // The field of the request, below 16 and length-delimited.
+  out[0] = (field << 3) | 2;
   let at = writeVarint(out, 1, innerBytes);
   if (data.length > 0) {
     // ContentChunk.data = 1, length-delimited.

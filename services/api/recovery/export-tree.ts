@@ -24,10 +24,10 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError) throw error;
         });
-      const { allowIncomplete } = request;
+      const { allowIncomplete, skipDigests } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
       const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, onSize: drawn.resize };
-      yield* reading.archive(named, await exports.open(wanted, signal), { signal });
+      yield* reading.archive(named, await exports.open({ ...wanted, skipDigests }, signal), { signal }, skipDigests);
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

@@ -40,6 +40,8 @@ export interface ExportRequest {
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly allowIncomplete: boolean;
+  /** The caller compares each file with the digest in its header. */
+  readonly skipDigests?: boolean;
   /** Hears how many entries are in memory, and throws if they are too many. */
   readonly onSize?: (count: number) => void;
 }

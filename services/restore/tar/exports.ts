@@ -67,7 +67,7 @@ export class Exports {
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
       pointNote: noteOn(request.point),
-      chunks: writeTar(this.entriesOf(planned, firstNames, signal, ready)),
+      chunks: writeTar(this.entriesOf(planned, firstNames, signal, ready, request.skipDigests)),
     };
   }
 
@@ -77,9 +77,10 @@ export class Exports {
     firstNames: FirstNames,
     signal: AbortSignal,
     ready: (entry: WrittenEntry, each: Planned) => Promise<WrittenEntry>,
+    skipDigests = false,
   ): AsyncGenerator<WrittenEntry[]> {
     const one = async (each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> => {
-      const entry = await this.entryOf(each, change);
+      const entry = await this.entryOf(each, change, skipDigests);
       const first = firstNames.get(each.path);
       return await ready(first ? hardLinkEntry(entry, first) : entry, each);
     };
@@ -93,7 +94,7 @@ export class Exports {
     }
   }
 
-  private async entryOf(each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> {
+  private async entryOf(each: Planned, change: WindowChange | undefined, skipDigests: boolean): Promise<WrittenEntry> {
     const { revisions, store, volume } = this.parts;
     const { path } = each;
     if (each.from === "directory") return each.entry;
@@ -107,7 +108,9 @@ export class Exports {
     // The path was purged since it was selected, and a new file has that number.
     if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
     const entry = storedEntry(info);
-    return entry.link ? entry : { ...entry, read: () => readRevision(store, info.content!, path, revision) };
+    return entry.link
+      ? entry
+      : { ...entry, read: () => readRevision(store, info.content!, path, revision, skipDigests) };
   }
 }
 

@@ -17,6 +17,8 @@ import { syncfs } from "./syncfs.js";
 /** So many files wait for a flush before they replace others. They take room twice, and a kill leaves them behind. */
 const WAITING_MAX = 1000;
 const WAITING_BYTES_MAX = 128 * 1024 * 1024;
+/** After so many bytes a flush begins beside the transfer, so that the last one has little left to write. */
+const UNFLUSHED_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface CopyOptions {
   readonly from: string;
@@ -41,7 +43,7 @@ export interface Arriving {
 
 /**
  * The local copy of a tree. It takes each path once, whether an export or a listing brings it. A file gets its name only when
- * it is whole, and replaces another one only when it is on the disk. All else is flushed once, at the end.
+ * it is whole, and replaces another one only when it is on the disk. All else is flushed by the end.
  */
 export class Copy {
   /** The paths that need nothing more. For a file that was written, its size. */
@@ -53,6 +55,9 @@ export class Copy {
   readonly #waiting: Arriving[] = [];
   #waitingBytes = 0;
   #isFlushed = true;
+  #unflushedBytes = 0;
+  /** A flush beside the transfer. It stays here if it fails, because the kernel reports a failure only once. */
+  #earlyFlush: Promise<void> | undefined;
 
   constructor(
     private readonly names: LocalNames,
@@ -109,6 +114,7 @@ export class Copy {
       return await this.fail(file, error);
     }
     this.#isFlushed &&= !hasSyncfs;
+    if (hasSyncfs && !replaces) this.#flushEarly(staged.sizeBytes);
     if (!replaces || !hasSyncfs) return await this.#name(staged.name, file);
     this.#waitingBytes += staged.sizeBytes;
     if (this.#waiting.push(arriving) >= WAITING_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) await this.settle();
@@ -210,9 +216,23 @@ export class Copy {
     await this.report.read(file);
   }
 
+  #flushEarly(moreBytes: number): void {
+    this.#unflushedBytes += moreBytes;
+    if (this.#unflushedBytes < UNFLUSHED_BYTES_MAX || this.#earlyFlush) return;
+    this.#unflushedBytes = 0;
+    this.#earlyFlush = this.#syncAll().then(() => {
+      this.#earlyFlush = undefined;
+    });
+    this.#earlyFlush.catch(() => undefined); // `#flush` reports it
+  }
+
   async #flush(): Promise<void> {
     if (this.#isFlushed) return;
     this.#isFlushed = true;
+    await this.#syncAll().finally(() => this.#earlyFlush);
+  }
+
+  async #syncAll(): Promise<void> {
     for (const directory of this.names.fileSystems.values())
       await syncfs(directory).catch((error: Error) => {
         const why = localReason(error) ?? error.message;

@@ -1,6 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { type Download, type ExportOptions, SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
+import { TransferGarbage } from "../transfer-garbage.js";
 import type { Arriving, Copy } from "./copy.js";
 import type { Placed } from "./entry.js";
 import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader.js";
@@ -12,7 +13,12 @@ import { type ExportedEntry, ExportReader, NoExportError } from "./export-reader
 export async function fromExport({ client, output, signal }: CommandContext, copy: Copy, options: ExportOptions) {
   let download: Download | undefined;
   try {
-    download = await client.exportTree(copy.options.from, { ...options, allowIncomplete: true, signal });
+    download = await client.exportTree(copy.options.from, {
+      ...options,
+      allowIncomplete: true,
+      skipDigests: true,
+      signal,
+    });
     // Only the listing marks all of them.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);
@@ -42,12 +48,14 @@ class Unpacking {
   async run(): Promise<boolean> {
     const { copy, download } = this;
     const reader = new ExportReader();
+    const garbage = new TransferGarbage();
     const counts = { filesTotal: 0, filesDone: 0, bytesTotal: download.sizeBytes, bytesDone: 0 };
     try {
       for await (const chunk of download) {
         for (const part of reader.take(chunk))
           await (part instanceof Uint8Array ? this.#write(part) : this.#begin(part));
         counts.bytesDone += chunk.length;
+        garbage.note(counts.bytesDone);
         // An archive tells how many files it has only at its end.
         if (reader.hasEnded) counts.filesTotal = copy.report.files.size;
         await copy.report.progress.update({ ...counts, filesDone: copy.report.filesDone });

@@ -8,6 +8,7 @@ import { CliError, EXIT, type Failure, failureOf } from "../failure.js";
 import { leftOutLine } from "../left-out.js";
 import { Progress } from "../progress.js";
 import { sizeText } from "../shown.js";
+import { TransferGarbage } from "../transfer-garbage.js";
 
 export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" | "lockId"> {
   readonly dryRun?: boolean | undefined;
@@ -17,11 +18,13 @@ export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" |
 
 export function observed({ client, signal, timeoutMs, output, progress: wish }: CommandContext): SyncContext {
   let bar: Progress | undefined;
+  const garbage = new TransferGarbage();
   return {
     client,
     signal,
     timeoutMs,
     onProgress({ task, phase, ...counts }) {
+      if (phase === "send") garbage.note(counts.bytesDone);
       bar ??= new Progress(output, task, wish);
       return bar.update(phase === "done" ? counts : { ...counts, phase });
     },
