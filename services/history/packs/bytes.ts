@@ -25,6 +25,14 @@ export async function readAt(handle: Handle, position: number, length: number): 
 /** The XOR of `parts`, as long as the longest. */
 export function xorOf(parts: readonly Uint8Array[]): Buffer {
   const all = Buffer.allocUnsafeSlow(Math.max(0, ...parts.map(({ length }) => length))).fill(0);
-  for (const part of parts) for (let at = 0; at < part.length; at++) all[at]! ^= part[at]!;
+  for (const part of parts) xorInto(all, part);
   return all;
+}
+
+function xorInto(all: Uint8Array, part: Uint8Array): void {
+  const target = new DataView(all.buffer, all.byteOffset);
+  const source = new DataView(part.buffer, part.byteOffset);
+  let at = 0;
+  for (; at + 4 <= part.length; at += 4) target.setInt32(at, target.getInt32(at) ^ source.getInt32(at));
+  for (; at < part.length; at++) all[at]! ^= part[at]!;
 }

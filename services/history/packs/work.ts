@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { memory } from "../../memory/budget.js";
 import { Threads } from "../../model/threads.js";
 import { buffersIn, type Jobs, runJob } from "./jobs.js";
 
@@ -19,19 +20,27 @@ export function giveUp<Bytes extends Uint8Array>(bytes: Bytes): Bytes {
 /** On the event loop: for small jobs, and for simulations, whose order of steps must not depend on a thread. */
 export const inline: Work = async (name, ...values) => runJob({ name, values }) as never;
 
-/** Each takes about 10 MiB. The event loop and the threads that scan or stage need cores, too. */
-const THREADS_MAX = 2;
 /** Jobs that a thread has at once, so that it does not wait for the event loop between two of them. */
 const JOBS_AHEAD_MAX = 64;
+/** The second thread takes about 20 MiB. It gets a job when the first has so many more, and memory is not tight. */
+const BACKLOG_MIN = availableParallelism() > 1 ? 2 : Number.POSITIVE_INFINITY;
 
-const threads = new Threads({
+const options = {
   filename: new URL("./worker.js", import.meta.url).href,
-  maxThreads: Math.min(THREADS_MAX, availableParallelism()),
+  maxThreads: 1,
   concurrentTasksPerWorker: JOBS_AHEAD_MAX,
-});
+};
+const first = { thread: new Threads(options), jobs: 0 };
+const second = { thread: new Threads(options), jobs: 0 };
 
 /** On threads of their own, not on Node's pool: the flushes of callers must not wait behind compression. */
 export const inThread: Work = async (name, ...values) => {
   const transferList = values.flatMap(buffersIn).filter((buffer) => given.has(buffer));
-  return await threads.run({ name, values }, transferList);
+  const chosen = first.jobs - second.jobs >= BACKLOG_MIN && !memory.isTight ? second : first;
+  chosen.jobs += 1;
+  try {
+    return await chosen.thread.run({ name, values }, transferList);
+  } finally {
+    chosen.jobs -= 1;
+  }
 };
