@@ -1,9 +1,8 @@
 import { allOf, batchesOf } from "./each.js";
+import type { Items } from "./sequences.js";
 
 /** Enough paths at once that their calls share trips to the volume and to Redis. */
 export const BATCH = 64;
-
-type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
 
 /**
  * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so that
@@ -37,4 +36,14 @@ export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): 
   const all: Item[] = [];
   for await (const batch of batches) all.push(...batch);
   return all;
+}
+
+/** Yields the items of `runs` in order, `count` at a time. Only the last batch may have fewer, and none is empty. */
+export async function* rebatched<Item>(runs: Items<readonly Item[]>, count: number): AsyncGenerator<Item[]> {
+  const pending: Item[] = [];
+  for await (const run of runs) {
+    pending.push(...run);
+    while (pending.length >= count) yield pending.splice(0, count);
+  }
+  if (pending.length > 0) yield pending;
 }

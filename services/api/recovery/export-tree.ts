@@ -26,8 +26,9 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         });
       const { allowIncomplete, skipDigests } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
-      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, onSize: drawn.resize };
-      yield* reading.archive(named, await exports.open({ ...wanted, skipDigests }, signal), { signal }, skipDigests);
+      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, skipDigests };
+      await using archive = await exports.open(wanted, signal, drawn.resize);
+      yield* reading.archive(named, archive, { signal }, skipDigests);
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }
