@@ -23,7 +23,7 @@ const FIXED_INODES = 16;
 
 const batchBytesOf = ({ room }: Disk): number => Math.min(BULK.bytes, BATCH_SHARE * room.sizeBytes);
 
-/** Follows the free space through a plan, in the order that needs the least. It keeps only sums, and changes nothing. */
+/** Follows the free space through a plan, in the order that needs the least. It keeps only sums. */
 export class Forecast {
   private readonly bytes: ReadonlyMap<Disk, Usage>;
   private readonly inodes = new Usage(INODES);
