@@ -24,11 +24,11 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
         await history.hold(hold, path, point.snapshot ?? point.timeMs).catch((error: unknown) => {
           if (error instanceof SnapshotNotFoundError) throw error;
         });
-      const { allowIncomplete } = request;
+      const { allowIncomplete, skipDigests } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
-      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete };
+      const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, skipDigests };
       await using archive = await exports.open(wanted, signal, drawn.resize);
-      yield* reading.archive(named, archive, { signal });
+      yield* reading.archive(named, archive, { signal }, skipDigests);
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

@@ -31,6 +31,8 @@ export interface ExportRequest {
   readonly include: readonly string[];
   readonly exclude: readonly string[];
   readonly allowIncomplete: boolean;
+  /** The caller compares each file with the digest in its header. */
+  readonly skipDigests?: boolean;
 }
 
 /** What the selection has seen of a revision, if it has read its record. */
