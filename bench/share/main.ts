@@ -5,16 +5,16 @@ import path from "node:path";
 import { MEMORY_BYTES_DEFAULT } from "../../services/memory/budget.js";
 import { Cleanup } from "../../test/support/cleanup.js";
 import { type Figures, run } from "../contenders/job.js";
-import { startSafefile } from "../contenders/safefile.js";
 import { median } from "../load.js";
 import { digits, ratioOf } from "../report.js";
 import { Choice } from "../trees/choice.js";
 import type { Cost } from "../trees/rows.js";
-import { progressOf, Served } from "../trees/served.js";
+import { progressOf } from "../trees/served.js";
 import { resticRound } from "./restic-round.js";
 import { isDamageWanted, SHARE_ROWS, type ShareRow } from "./rows.js";
 import { FILE_BYTES, Share } from "./share.js";
 import { ShareRound } from "./share-round.js";
+import { ShareSite } from "./share-site.js";
 
 const NAMES = Object.keys(SHARE_ROWS) as ShareRow[];
 const choice = new Choice("bench-share", NAMES, {
@@ -46,18 +46,18 @@ async function measure(cleanup: Cleanup, directory: string): Promise<Measured> {
       `${restic?.version}, ${row}: ${digits(cost.seconds)} s, processor ${digits(cost.processorSeconds)} s`,
     );
   }
-  const { volume, replicas, clients } = await startSafefile({ cleanup, directory }, 1);
-  const round = new ShareRound(new Served(volume, replicas[0]!), clients[0]!, share, directory, (row, cost) => {
+  const site = await ShareSite.start({ cleanup, directory });
+  const round = new ShareRound(site, share, directory, (row, cost) => {
     own.set(row, cost);
     console.error(`${row}: ${progressOf(cost, files)}, ${digits(inSnapshots(own, row))} first snapshots`);
   });
-  await round.run(wanted);
+  await round.run(wanted, process.env.MERGE !== "0");
   const { packs } = round;
   const notes = [
     isDamageWanted(wanted) ? `Another program overwrites ${share.damaged.toLocaleString("en")} of them.` : "",
-    packs && packs.after < packs.before
-      ? `The prune has merged ${packs.before} packs into ${packs.after}, which the later rows read.`
-      : "No prune has merged the packs.",
+    packs
+      ? `After the snapshots, ${packs.before} packs were merged into ${packs.after}, and the replica was restarted.`
+      : "The packs were not merged first.",
   ];
   return { own, peer, notes };
 }

@@ -1,44 +1,41 @@
 import assert from "node:assert/strict";
-import { mkdir, readdir, rename } from "node:fs/promises";
+import { mkdir, rename } from "node:fs/promises";
 import path from "node:path";
-import type { Incident, SafefileClient } from "@safefile/client";
-import { PACKS_DIRECTORY } from "../../services/history/packs/pack.js";
+import type { Incident } from "@safefile/client";
 import { run } from "../contenders/job.js";
 import type { Cost } from "../trees/rows.js";
-import type { Served } from "../trees/served.js";
 import { isDamageWanted, type ShareRow } from "./rows.js";
 import type { Share } from "./share.js";
+import type { ShareSite } from "./share-site.js";
 
 /** Takes a share through damage, deletion and both restores at one replica, and checks each result. */
 export class ShareRound {
-  /** How many packs the history had before and after the prune. */
+  /** How many packs the history had before and after the merge. */
   packs: { readonly before: number; readonly after: number } | undefined;
   private readonly top: string;
 
   constructor(
-    private readonly served: Served,
-    private readonly client: SafefileClient,
+    private readonly site: ShareSite,
     private readonly share: Share,
     /** Beside the volume, on the same file system. */
     private readonly scratch: string,
     private readonly onRow: (row: ShareRow, cost: Cost) => void,
   ) {
-    this.top = path.relative(served.volume, share.root);
+    this.top = path.relative(site.served.volume, share.root);
   }
 
-  async run(wanted: ReadonlySet<ShareRow>): Promise<void> {
-    const { served, share, top } = this;
+  async run(wanted: ReadonlySet<ShareRow>, merges: boolean): Promise<void> {
+    const { site, share, top } = this;
     await this.time("snapshot", "snapshot", "create", top, "one");
     if (isDamageWanted(wanted)) {
       share.damage();
-      await served.run("snapshot", "create", top, "two");
+      await site.served.run("snapshot", "create", top, "two");
     }
-    // It comes early, so that all later rows read merged packs.
-    if (wanted.has("prune")) {
-      const before = await this.countPacks();
-      await this.time("prune", "prune", "/");
-      this.packs = { before, after: await this.countPacks() };
+    if (merges) {
+      this.packs = await site.merge();
+      console.error(`merged ${this.packs.before} packs into ${this.packs.after}`);
     }
+    if (wanted.has("prune")) await this.time("prune", "prune", "/");
     if (wanted.has("diff"))
       assert.equal(filesIn(await this.time("diff", "diff", top, "--from", "one", "--to", "two")), share.damaged);
     if (wanted.has("deleted")) assert.equal(filesIn(await this.time("deleted", "ls", "-r", "--deleted", top)), 0);
@@ -69,7 +66,7 @@ export class ShareRound {
 
   /** The command fails if a revision remains. */
   private async purge(): Promise<void> {
-    const { snapshots } = this.client;
+    const { snapshots } = this.site.client;
     await this.closeAlarms();
     for (const { name } of await snapshots.list()) await snapshots.delete(name);
     await this.time("purge", "purge", "-r", "--keep-live", "--yes", this.top);
@@ -77,23 +74,18 @@ export class ShareRound {
 
   /** Returns what the command has printed. */
   private async time(row: ShareRow, ...words: string[]): Promise<string> {
-    await this.served.settle();
-    const { output, ...cost } = await this.served.run(...words);
+    await this.site.served.settle();
+    const { output, ...cost } = await this.site.served.run(...words);
     this.onRow(row, cost);
     return output;
   }
 
   private async alarms(): Promise<Incident[]> {
-    return (await Array.fromAsync(this.client.incidents({ unresolvedOnly: true }))).filter(({ alarm }) => alarm);
+    return (await Array.fromAsync(this.site.client.incidents({ unresolvedOnly: true }))).filter(({ alarm }) => alarm);
   }
 
   private async closeAlarms(): Promise<void> {
-    for (const { incidentId } of await this.alarms()) await this.served.run("close-incident", incidentId);
-  }
-
-  private async countPacks(): Promise<number> {
-    const names = await readdir(path.join(this.served.volume, ".safefile", PACKS_DIRECTORY));
-    return names.filter((name) => !name.endsWith(".heads")).length;
+    for (const { incidentId } of await this.alarms()) await this.site.served.run("close-incident", incidentId);
   }
 }
 

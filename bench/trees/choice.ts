@@ -5,7 +5,7 @@ import { LeftOutError } from "../peers.js";
 import { machine, mayRecord, publish } from "../results.js";
 
 const { env } = process;
-const VARIABLES = ["TREE", "ROWS", "FILES", "ROUNDS", "RESTIC", "ON"];
+const VARIABLES = ["TREE", "ROWS", "FILES", "ROUNDS", "RESTIC", "MERGE", "ON"];
 
 interface Section {
   readonly title: string;
