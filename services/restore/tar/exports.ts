@@ -87,7 +87,7 @@ export class Exports {
       warnings: plan.warnings.sentences,
       unsteady: plan.unsteady,
       pointNote: noteOn(request.point),
-      chunks: writeTar(this.entriesOf(all, signal, ready)),
+      chunks: writeTar(this.entriesOf(all, signal, ready, request.skipDigests)),
     };
   }
 
@@ -96,9 +96,10 @@ export class Exports {
     all: Items<Placed>,
     signal: AbortSignal,
     ready: (entry: WrittenEntry, each: Placed) => Promise<WrittenEntry>,
+    skipDigests = false,
   ): AsyncGenerator<WrittenEntry[]> {
     const one = async (each: Placed, change: WindowChange | undefined): Promise<WrittenEntry> => {
-      const entry = await this.entryOf(each.planned, change);
+      const entry = await this.entryOf(each.planned, change, skipDigests);
       const first = each.firstName;
       return await ready(first ? hardLinkEntry(entry, first) : entry, each);
     };
@@ -111,7 +112,7 @@ export class Exports {
     }
   }
 
-  private async entryOf(each: Planned, change: WindowChange | undefined): Promise<WrittenEntry> {
+  private async entryOf(each: Planned, change: WindowChange | undefined, skipDigests: boolean): Promise<WrittenEntry> {
     const { revisions, store, volume } = this.parts;
     const { path } = each;
     if (each.from === "directory") return each.entry;
@@ -125,7 +126,9 @@ export class Exports {
     // The path was purged since it was selected, and a new file has that number.
     if (operation && info.operation !== operation) throw new BackupVersionError({ path, revision });
     const entry = storedEntry(info);
-    return entry.link ? entry : { ...entry, read: () => readRevision(store, info.content!, path, revision) };
+    return entry.link
+      ? entry
+      : { ...entry, read: () => readRevision(store, info.content!, path, revision, skipDigests) };
   }
 }
 
