@@ -42,7 +42,7 @@ async function exportOf(t: TestContext, core: Core, point?: Point) {
   return { bytes, peakBytes: Math.max(...held) };
 }
 
-test("I14: the memory of an export does not grow with the tree, and its archive is the same when it spills", async (t) => {
+test("I14: the memory of an export does not grow with the tree, and spilling changes no byte", async (t) => {
   const world = await World.start(t);
   const core = await world.core(FAST);
   const tree = `${world.root}/tree`;

@@ -32,7 +32,7 @@ export interface Export extends AsyncDisposable {
 }
 
 /** An entry with what only the whole archive decides. */
-interface Placed {
+interface Member {
   readonly planned: Planned;
   /** For a further name of a file: the name that has the content. */
   readonly firstName: FilePath | undefined;
@@ -60,13 +60,13 @@ export class Exports {
       archivedPath === tree
         ? entry
         : { ...entry, path: nameOf(entry.path), ...(entry.hardLinkOf && { hardLinkOf: nameOf(entry.hardLinkOf) }) };
-    const measure = async (entry: WrittenEntry, each: Placed): Promise<WrittenEntry> => {
+    const measure = async (entry: WrittenEntry, each: Member): Promise<WrittenEntry> => {
       each.archivedBytes = archivedBytesOf(renamed(entry));
       return entry;
     };
-    const all = spill.list<Placed>();
+    const all = spill.list<Member>();
     let sizeBytes = END_BYTES;
-    for await (const window of batchesOf(placed(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
+    for await (const window of batchesOf(membersOf(plan.select(spill), spill, archivedPath !== tree), WINDOW)) {
       if (all.length === 0) hold({ windowBytes: WINDOW_ENTRY_BYTES * window.length });
       const unsized = window.filter(({ archivedBytes }) => archivedBytes === 0);
       for await (const _measured of this.entriesOf(unsized, signal, measure));
@@ -74,7 +74,7 @@ export class Exports {
       await all.pushAll(window);
     }
     // The size of the archive has been announced. Attributes could change it within one tick of the clock.
-    const ready = (found: WrittenEntry, { planned, archivedBytes }: Placed): Promise<WrittenEntry> => {
+    const ready = (found: WrittenEntry, { planned, archivedBytes }: Member): Promise<WrittenEntry> => {
       const entry = renamed(found);
       if (planned.from === "live" && archivedBytesOf(entry) !== archivedBytes)
         throw new ExportOvertakenError({ path: planned.path });
@@ -93,12 +93,12 @@ export class Exports {
 
   /** Yields the entries in batches, each as `ready` returns it. */
   private async *entriesOf(
-    all: Items<Placed>,
+    all: Items<Member>,
     signal: AbortSignal,
-    ready: (entry: WrittenEntry, each: Placed) => Promise<WrittenEntry>,
+    ready: (entry: WrittenEntry, each: Member) => Promise<WrittenEntry>,
     skipDigests = false,
   ): AsyncGenerator<WrittenEntry[]> {
-    const one = async (each: Placed, change: WindowChange | undefined): Promise<WrittenEntry> => {
+    const one = async (each: Member, change: WindowChange | undefined): Promise<WrittenEntry> => {
       const entry = await this.entryOf(each.planned, change, skipDigests);
       const first = each.firstName;
       return await ready(first ? hardLinkEntry(entry, first) : entry, each);
@@ -132,12 +132,12 @@ export class Exports {
   }
 }
 
-const revisionIdOf = ({ planned: each }: Placed) =>
+const revisionIdOf = ({ planned: each }: Member) =>
   each.from === "revision" && each.operation
     ? { operation: each.operation, path: each.path, revision: each.revision }
     : undefined;
 
-async function* placed(all: Items<Planned>, spill: Spill, isRenamed: boolean): AsyncGenerator<Placed> {
+async function* membersOf(all: Items<Planned>, spill: Spill, isRenamed: boolean): AsyncGenerator<Member> {
   using firstNames = spill.map<string, FilePath>();
   for await (const planned of all) {
     const { path, hardLinkId } = planned;
