@@ -1,4 +1,4 @@
-/** The one rule on proxies for a replica's calls: to S3, the webhook, issuers of tokens and collectors of OTLP. */
+/** The one rule on proxies for a replica's calls: to S3, the webhook, issuers of tokens and collectors of telemetry. */
 import { once } from "node:events";
 import http, { type IncomingMessage } from "node:http";
 import https, { type AgentOptions, type RequestOptions } from "node:https";

@@ -30,12 +30,17 @@ test("the webhook, the keys of an issuer and telemetry go through the proxy", as
   await assert.rejects(async () => await keys({ alg: "ES256" }, { payload: "", signature: "" }));
   assert.deepEqual(proxy.asked.splice(0), [`POST ${url.href} HTTP/1.1`, tunnel, tunnel]);
 
+  const zipkin = `http://zipkin.${url.host}/spans`;
   Object.assign(process.env, { OTEL_EXPORTER_OTLP_ENDPOINT: url.origin, OTEL_EXPORTER_OTLP_METRICS_PROTOCOL: "grpc" });
+  Object.assign(process.env, { OTEL_TRACES_EXPORTER: "otlp,zipkin", OTEL_EXPORTER_ZIPKIN_ENDPOINT: zipkin });
   const { shutdownTelemetry } = await import("../../services/monitoring/telemetry/register.js");
   const { metrics, trace } = await import("@opentelemetry/api");
   trace.getTracer("test").startSpan("span").end();
   metrics.getMeter("test").createCounter("count").add(1);
   await shutdownTelemetry();
-  await until({ msMax: 30_000, pauseMs: 20 }, () => new Set(proxy.asked).size > 1);
-  assert.deepEqual(new Set(proxy.asked), new Set([`POST ${url.href}v1/traces HTTP/1.1`, tunnel]));
+  await until({ msMax: 30_000, pauseMs: 20 }, () => new Set(proxy.asked).size > 2);
+  assert.deepEqual(
+    new Set(proxy.asked),
+    new Set([`POST ${url.href}v1/traces HTTP/1.1`, `POST ${zipkin} HTTP/1.1`, tunnel]),
+  );
 });

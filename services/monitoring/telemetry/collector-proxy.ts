@@ -1,4 +1,4 @@
-/** Applies the rule on proxies to the exporters of OTLP. The SDK makes them itself, and takes no agent for them. */
+/** Applies the rule on proxies to the exporters. The SDK makes them itself, and takes no agent for them. */
 import http from "node:http";
 import https, { type RequestOptions } from "node:https";
 import { syncBuiltinESMExports } from "node:module";
@@ -10,12 +10,16 @@ const { env } = process;
 export function routeCollector(signal: "TRACES" | "METRICS"): void {
   const setting = (name: string): string =>
     env[`OTEL_EXPORTER_OTLP_${signal}_${name}`]?.trim() || env[`OTEL_EXPORTER_OTLP_${name}`]?.trim() || "";
-  const endpoint = setting("ENDPOINT") || "localhost";
+  route(setting("ENDPOINT") || "localhost", setting("PROTOCOL") === "grpc");
+  if (signal === "TRACES") route(env.OTEL_EXPORTER_ZIPKIN_ENDPOINT?.trim() || "localhost", false);
+}
+
+function route(endpoint: string, isGrpc: boolean): void {
   const url = URL.parse(endpoint.includes("://") ? endpoint : `https://${endpoint}`);
   if (!url?.hostname) return;
   try {
     const proxy = proxyFor(url);
-    if (setting("PROTOCOL") === "grpc") routeGrpc(url, proxy);
+    if (isGrpc) routeGrpc(url, proxy);
     else if (proxy) routeHttp(url);
   } catch (error) {
     process.emitWarning(`Telemetry is exported without the proxy: ${(error as Error).message}.`);
@@ -38,8 +42,15 @@ function routeHttp(collector: URL): void {
   module.request = new Proxy(module.request, {
     apply(request, self, given: [unknown, RequestOptions | undefined]) {
       const [url, options] = given;
-      const own = options?.agent as https.Agent | undefined;
-      if (url instanceof URL && url.origin === collector.origin && own && !own.options.proxyEnv) {
+      // The exporter of Zipkin names no agent.
+      const own = (options?.agent ?? module.globalAgent) as https.Agent;
+      if (
+        url instanceof URL &&
+        url.origin === collector.origin &&
+        typeof options === "object" &&
+        own &&
+        !own.options.proxyEnv
+      ) {
         if (!agents.has(own)) agents.set(own, agentFor(url, own.options));
         given[1] = { ...options, agent: agents.get(own) };
       }
