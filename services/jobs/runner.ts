@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js";
 import { pause } from "../model/waiting.js";
 import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
+import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
@@ -172,7 +173,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
         if (await this.settle()) return "SUCCEEDED";
         this.refuseKiller();
         await this.checkWanted();
-        return await this.attempt();
+        return await cancellingLeaseWaits({ signal: this.halt }, () => this.attempt());
       } catch (error) {
         if (this.stop.aborted || error instanceof SupersededError || recorder.status.fruitless > FRUITLESS_MAX)
           throw error;

@@ -2,11 +2,38 @@
  * Samba and the NFS server hold kernel leases (fcntl(2), F_SETLEASE) on files that their clients cache. An open with
  * O_NONBLOCK asks the holder to give the lease up, and fails until it has. A blocking open would occupy a thread.
  */
+
+import { AsyncLocalStorage } from "node:async_hooks";
 import { type Patience, retry } from "../model/waiting.js";
 import { codeOf } from "./volume.js";
 
+/** A call makes its signal only when that is read. */
+type Waiter = { readonly signal: AbortSignal };
+
+const scopes = new AsyncLocalStorage<{ waiter: Waiter | undefined } | undefined>();
+
+/** Runs a call or a job so that its cancellation ends each wait for a lease, through all layers that wrap a volume. */
+export async function cancellingLeaseWaits<T>(waiter: Waiter, work: () => Promise<T>): Promise<T> {
+  const scope: { waiter: Waiter | undefined } = { waiter };
+  try {
+    return await scopes.run(scope, work);
+  } finally {
+    // Timers that `work` has started inherit the scope, and must not inherit the cancellation.
+    scope.waiter = undefined;
+  }
+}
+
+/** For work that must finish although its caller has gone. */
+export const completingLeaseWaits = <T>(work: () => T): T => scopes.run(undefined, work);
+
 /** By default the kernel takes the lease from a silent holder after 45 s (fs.lease-break-time). */
-export const LEASE_BREAK: Patience = { msMax: 50_000, pauseMs: (attempt) => Math.min(2 ** attempt, 200) };
+export const LEASE_BREAK: Patience = {
+  msMax: 50_000,
+  pauseMs: (attempt) => Math.min(2 ** attempt, 200),
+  get signal() {
+    return scopes.getStore()?.waiter?.signal;
+  },
+};
 
 export const isLeased = (code: string | undefined): boolean => code === "EAGAIN" || code === "EWOULDBLOCK";
 

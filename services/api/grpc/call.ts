@@ -15,6 +15,7 @@ import {
 import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import type { Scheduler } from "../../scheduler/scheduler.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { cancellingLeaseWaits } from "../../volume/kernel-lease.js";
 import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
@@ -198,7 +199,7 @@ export class Calls {
       const recorded = call.audit?.begin();
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
       renewal = this.scheduleRenewal(call);
-      await this.dependencies.scheduler.call(method.name, async () => {
+      const serve = async () => {
         const output = await handler(
           inputOf(call),
           contextOf(call, () => Object.assign(call, { isRepeatable: true })),
@@ -206,7 +207,8 @@ export class Calls {
         traceIdsIn(call.span, output);
         if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
         else this.answer(call, output);
-      });
+      };
+      await cancellingLeaseWaits(ended, () => this.dependencies.scheduler.call(method.name, serve));
     } catch (error) {
       this.fail(call, reasonOf(call) ?? behindAbort(error));
     } finally {

@@ -5,6 +5,7 @@ import type { Operation } from "../../model/operation-request.js";
 import type { Receipt, StageName, StageTiming } from "../../model/receipt.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import { completingLeaseWaits } from "../../volume/kernel-lease.js";
 import type { Base } from "./base.js";
 import { Rider } from "./group.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -112,7 +113,8 @@ export function observedStages(observer: Observer, operation: Operation, timings
   return async (stage, call) => {
     const startMs = performance.now();
     try {
-      return await observer.stage(stage, operation, call);
+      const mustFinish = stage === "commit" || stage === "recover";
+      return await observer.stage(stage, operation, mustFinish ? () => completingLeaseWaits(call) : call);
     } catch (error) {
       if (error instanceof SafeOperationError) error.stage ??= stage;
       throw error;

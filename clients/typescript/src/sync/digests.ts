@@ -1,7 +1,6 @@
 import { createHash } from "node:crypto";
-import { closeSync, constants, fstatSync, open, openSync, readSync } from "node:fs";
-import { setImmediate as pause } from "node:timers/promises";
-import { promisify } from "node:util";
+import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { onDisk, shownName } from "../paths/shown-name.js";
 import type { LeftOut } from "./left-out.js";
 import { LocalChangeError } from "./local-change.js";
@@ -15,8 +14,8 @@ const TURN_BYTES = 4 * 1024 * 1024;
 const OPEN_BYTES = 16 * 1024;
 /** Another program may have put a link or a pipe in the place of the file since the walk. */
 const FLAGS = constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0) | (constants.O_NONBLOCK ?? 0);
-/** For a file on which a file server holds a kernel lease. The open returns when the server has given that up. */
-const WAITING = FLAGS & ~(constants.O_NONBLOCK ?? 0);
+/** By default the kernel takes a lease from a silent holder after 45 s. */
+const LEASE = { attemptsMax: 1_000, pauseMs: 50 };
 /** A file that was written so recently may be written again before it is sent. */
 const YOUNG_MS = 600_000;
 /** The youngest files stay in memory from their first read: so many, of so many bytes each and together. */
@@ -32,15 +31,28 @@ function openUnlessLeased(local: string): number | undefined {
   }
 }
 
+/** Waits until a file server has given up its kernel lease. A blocking open could not be cancelled. */
+async function openAfterLease(local: string, signal: AbortSignal): Promise<number> {
+  for (let attempt = 0; attempt < LEASE.attemptsMax; attempt++) {
+    await sleep(LEASE.pauseMs);
+    signal.throwIfAborted();
+    const descriptor = openUnlessLeased(local);
+    if (descriptor !== undefined) return descriptor;
+  }
+  return openSync(onDisk(local), FLAGS);
+}
+
 /** A local file with the SHA-256 and the size of what was read. */
 export interface DigestedFile extends LocalFile {
+  /** That of the first read. It also ends a wait for a lease before the second one. */
+  readonly signal: AbortSignal;
   readonly sha256: Buffer;
   /** What was read, if it is kept in memory. */
   readonly held?: Buffer;
 }
 
 /** The content of a write, which knows its local file. */
-export type LocalContent = (() => Iterable<Buffer>) & { readonly file: DigestedFile };
+export type LocalContent = (() => Iterable<Buffer> | AsyncIterable<Buffer>) & { readonly file: DigestedFile };
 
 export const isYoung = ({ mtimeNs }: LocalFile): boolean => Number(mtimeNs / 1_000_000n) > Date.now() - YOUNG_MS;
 
@@ -48,10 +60,10 @@ export const isYoung = ({ mtimeNs }: LocalFile): boolean => Number(mtimeNs / 1_0
 export const contentOf = (file: DigestedFile): LocalContent =>
   Object.assign(() => (file.held ? [file.held] : readAgain(file)), { file });
 
-function* readAgain({ local, sizeBytes }: LocalFile): Generator<Buffer> {
+async function* readAgain({ local, sizeBytes, signal }: DigestedFile): AsyncGenerator<Buffer> {
   let descriptor: number | undefined;
   try {
-    descriptor = openUnlessLeased(local) ?? openSync(onDisk(local), WAITING);
+    descriptor = openUnlessLeased(local) ?? (await openAfterLease(local, signal));
     yield* piecesOf(descriptor, local, sizeBytes);
   } catch (error) {
     throw isReplaced(error) || (localReason(error) && hasVanished(onDisk(local))) ? new LocalChangeError(local) : error;
@@ -103,7 +115,7 @@ export async function digestAll(
   /** Throws LocalChangeError unless the file has had the bytes that were read. */
   const read = async (found: LocalFile): Promise<DigestedFile> => {
     const { local, relative } = found;
-    const descriptor = openUnlessLeased(local) ?? (await promisify(open)(onDisk(local), WAITING));
+    const descriptor = openUnlessLeased(local) ?? (await openAfterLease(local, signal));
     try {
       const before = fstatSync(descriptor, { bigint: true });
       if (!before.isFile()) throw new LocalChangeError(local);
@@ -124,10 +136,10 @@ export async function digestAll(
         return digest.digest();
       };
       const sha256 = await digestOf(pieces);
-      if (!pieces) return { ...file, sha256 };
+      if (!pieces) return { ...file, sha256, signal };
       // Two equal reads show that these are no mix of two states. Other files have their second when they are sent.
       if (!sha256.equals(await digestOf())) throw new LocalChangeError(local);
-      return { ...file, sha256, held: Buffer.concat(pieces) };
+      return { ...file, sha256, signal, held: Buffer.concat(pieces) };
     } finally {
       closeSync(descriptor);
     }
