@@ -1,7 +1,13 @@
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
-import { type ContentChunk, type ContentHeader, ContentHeaderSchema, type ContentTrailer } from "#gen/common_pb.js";
+import {
+  type ContentChunk,
+  type ContentHeader,
+  ContentHeaderSchema,
+  type ContentTrailer,
+  OwnershipSchema,
+} from "#gen/common_pb.js";
 import { awaitMemory } from "../access/call-memory.js";
 import { OWN_WORK } from "../access/shares.js";
 import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
@@ -10,10 +16,12 @@ import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { spelled } from "../model/spelling.js";
 import { spend } from "../model/spent-buffers.js";
+import { SELINUX, selinuxTypeOf } from "../model/xattrs.js";
 import type { Files } from "../read/query/files.js";
 import type { Revisions } from "../read/query/revisions.js";
 import type { Export } from "../restore/tar/exports.js";
 import { ContentCorruptError, readHandle, type Store } from "../storage/objects/store.js";
+import type { Ownership } from "../volume/default-ownership.js";
 import { codeOf, type Handle } from "../volume/volume.js";
 import type { Several } from "./grpc/answer-stream.js";
 import { canonicalPath, checkPosition, refuse } from "./grpc/fields.js";
@@ -57,7 +65,14 @@ export class Reading {
     private readonly files: Files,
     private readonly revisions: Revisions,
     private readonly store: Store,
+    private readonly defaultOwnership?: Ownership,
   ) {}
+
+  private headerOf(fields: MessageInitShape<typeof ContentHeaderSchema>): DownloadMessage {
+    const value = create(ContentHeaderSchema, fields);
+    if (this.defaultOwnership) value.defaultOwnership = create(OwnershipSchema, this.defaultOwnership);
+    return { part: { case: "header", value } };
+  }
 
   async live(range: Range): Promise<Several<DownloadMessage>> {
     return (await this.whole(range)) ?? this.opened(range);
@@ -73,7 +88,7 @@ export class Reading {
     const [from, to] = within(range, info.sizeBytes);
     const data = bytes.subarray(from, to);
     return [
-      headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) }),
+      this.headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) }),
       ...(data.length > 0 ? [chunkOf(data, from)] : []),
       trailerOf(data.length, data.length === bytes.length ? sha256 : undefined),
     ];
@@ -83,7 +98,11 @@ export class Reading {
     const { handle, info } = await this.files.open(range.path);
     await using open = handle;
     const [from, to] = within(range, info.sizeBytes);
-    yield headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
+    yield this.headerOf({
+      file: toFileInfo(this.volumeName, info),
+      offset: BigInt(from),
+      sizeBytes: BigInt(to - from),
+    });
     const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
     const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), [from, to], range.call, digest);
     const sha256 = digest?.digest();
@@ -119,7 +138,12 @@ export class Reading {
     if (content.link)
       throw new LinkRevisionError({ path: range.path, revision: info.revision, target: spelled(content.link) });
     const [from, to] = within(range, content.sizeBytes);
-    yield headerOf({ revision: toRevision(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
+    yield this.headerOf({
+      revision: toRevision(this.volumeName, info),
+      revisionOwnership: { ...content.owner, selinuxType: selinuxTypeOf(content.systemXattrs?.[SELINUX]) },
+      offset: BigInt(from),
+      sizeBytes: BigInt(to - from),
+    });
     try {
       const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), [from, to], range.call);
       // The store has compared these bytes with the digest.
@@ -135,10 +159,18 @@ export class Reading {
     path: string,
     { sizeBytes: size, warnings, pointNote, unsteady, chunks }: Export,
     call: Call,
+    excludeWarnings: string[],
   ): AsyncGenerator<DownloadMessage> {
     const sizeBytes = BigInt(size);
     const marks = { unsteadyPaths: unsteady.first, unsteadyCount: BigInt(unsteady.count) };
-    yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings, pointNote, ...marks });
+    yield this.headerOf({
+      file: { volume: this.volumeName, path, sizeBytes },
+      sizeBytes,
+      warnings,
+      pointNote,
+      excludeWarnings,
+      ...marks,
+    });
     const digest = createHash("sha256");
     const sentBytes = yield* chunksOf(chunks, [0, size], call, digest);
     yield trailerOf(sentBytes, digest.digest());
@@ -149,10 +181,6 @@ function within({ offset, limit }: Range, sizeBytes: number): [from: number, to:
   const from = Math.min(offset, sizeBytes);
   return [from, limit === 0 ? sizeBytes : Math.min(sizeBytes, from + limit)];
 }
-
-const headerOf = (header: MessageInitShape<typeof ContentHeaderSchema>): DownloadMessage => ({
-  part: { case: "header", value: create(ContentHeaderSchema, header) },
-});
 
 /** Returns how many bytes were sent. */
 async function* chunksOf(

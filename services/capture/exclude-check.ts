@@ -1,5 +1,6 @@
-import { yieldIfDue } from "../model/event-loop.js";
-import { behindTree, GITIGNORE, isPlainGlob, parseExclude } from "../model/exclude.js";
+import { mapInSlices, yieldIfDue } from "../model/event-loop.js";
+import { GITIGNORE, isPlainGlob, parseExclude } from "../model/exclude.js";
+import { behindTree, hostWarningOf, patternsIn, syntaxWarningOf } from "../model/foreign-excludes.js";
 import { type FilePath, isBelow, problemOfPath } from "../model/path.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import type { CaptureDependencies } from "./engine/dependencies.js";
@@ -9,6 +10,8 @@ import { knownOf } from "./engine/pairing.js";
 const PATHS_MAX = 20_000;
 const CHECK_MS_MAX = 2_000;
 const LINES_MAX = 100;
+/** Jobs and schedules store their warnings. */
+const WARNINGS_MAX = 10;
 
 /** One glob, and what it has met so far. */
 interface Trial {
@@ -23,22 +26,33 @@ interface Trial {
 
 /** Finds the globs that do something else than a person may think. */
 export class ExcludeCheck {
-  constructor(private readonly dependencies: Pick<CaptureDependencies, "volume" | "archive" | "journals">) {}
+  constructor(
+    private readonly dependencies: Pick<CaptureDependencies, "volume" | "archive" | "journals">,
+    /** The directory of the volume on this host. */
+    readonly hostRoot: string,
+  ) {}
+
+  /** The first warnings that need no look at the tree. Each call that takes excludes answers with them. */
+  async warningsOfText(path: string, exclude: readonly string[]): Promise<string[]> {
+    const { hostRoot } = this;
+    const all = await mapInSlices(patternsIn(exclude), (pattern) => {
+      const meant = pattern.text.startsWith("/") && behindTree({ path, hostRoot }, pattern.text);
+      return syntaxWarningOf(pattern) ?? (meant ? hostWarningOf(pattern, meant) : []);
+    });
+    return all.flat().slice(0, WARNINGS_MAX);
+  }
 
   async warningsOf(tree: FilePath | "", exclude: readonly string[], signal: AbortSignal): Promise<string[]> {
     const globsOf = (some: readonly string[]) => new TreeGlobs({ path: tree, tree: true, include: [], exclude: some });
+    const root = { path: tree, hostRoot: this.hostRoot };
     const trials: Trial[] = [];
     for (const glob of exclude.filter(isPlainGlob)) {
-      const line = [GITIGNORE + glob];
-      const isLine = await TreeGlobs.check(line, "").then(
-        () => !isNegated(glob),
-        () => false,
-      );
-      trials.push({ glob, alone: globsOf([glob]), inSync: isLine ? globsOf(line) : undefined, hasMatched: false });
+      const inSync = isNegated(glob) ? undefined : globsOf([GITIGNORE + glob]);
+      trials.push({ glob, alone: globsOf([glob]), inSync, hasMatched: false });
     }
     // Most lines of a .gitignore match nothing, so only those that seem to count from another root are tried.
     const lines = exclude.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? text.split("\n") : []));
-    for (const glob of lines.filter((line) => behindTree(tree, line)).slice(0, LINES_MAX))
+    for (const glob of lines.filter((line) => behindTree(root, line)).slice(0, LINES_MAX))
       trials.push({
         glob,
         alone: globsOf([GITIGNORE + glob.replace(/\/$/, "")]),
@@ -63,7 +77,8 @@ export class ExcludeCheck {
     const where = seen.isAll ? "the tree" : `the ${seen.paths - 1} entries nearest the top`;
     const hasPlain = trials.some(({ glob }) => !isNegated(glob));
     return [
-      ...trials.flatMap((trial) => warningOf(trial, tree, where, hasPlain) ?? []),
+      ...(await mapInSlices(patternsIn(exclude), (each) => syntaxWarningOf(each) ?? [])).flat().slice(0, WARNINGS_MAX),
+      ...trials.flatMap((trial) => warningOf(trial, behindTree(root, trial.glob), where, hasPlain) ?? []),
       ...(seen.files > 0 && seen.selected === 0 ? [`The excludes leave out everything in ${where}.`] : []),
     ];
   }
@@ -96,7 +111,7 @@ const isNegated = (glob: string): boolean => /^!(?!\()/.test(glob);
 
 function warningOf(
   { glob, hasMatched, missed }: Trial,
-  tree: string,
+  meant: string | undefined,
   where: string,
   hasPlain: boolean,
 ): string | undefined {
@@ -109,7 +124,6 @@ function warningOf(
       : `Write ${JSON.stringify(`**/${glob}`)} for any depth, or ${JSON.stringify(`/${glob}`)} for the top only.`;
     return `${subject} does not leave out ${missed}, as it would in sync. ${advice}`;
   }
-  const meant = behindTree(tree, glob);
   const advice = meant ? ` Excludes count from the top of the tree: write ${JSON.stringify(meant)}.` : "";
   return hasMatched ? undefined : `${subject} matches nothing in ${where}.${advice}`;
 }

@@ -10,6 +10,7 @@ import type { Problem } from "./problems.js";
 export interface CaptureRequest extends jobs.JobRequest {
   readonly path: FilePath | "";
   readonly exclude: readonly string[];
+  readonly excludeWarnings?: string[];
   readonly isScheduled?: boolean;
   /** Tells the schedule of a job from one that has replaced it. Version 0.3.0 stored none. */
   readonly scheduleId?: string | undefined;

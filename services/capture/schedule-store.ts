@@ -6,6 +6,7 @@ import { ignoreDamagedJob, JobDamagedError } from "../jobs/job-files.js";
 import { isJobId, type JobStore } from "../jobs/job-store.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import { excludesFor } from "../model/exclude.js";
+import { withoutLongLists } from "../model/long-excludes.js";
 import { byBytes, isWithin } from "../model/path.js";
 import { pointsMaxOf } from "../model/restore-points.js";
 import type { Deployment } from "../read/query/link-above.js";
@@ -168,7 +169,7 @@ function checkPoints(schedules: readonly Schedule[]): void {
   let [points, sizeBytes] = [0, 0];
   for (const { path, exclude, keep } of schedules.map(({ request }) => request)) {
     points += pointsMaxOf(keep);
-    sizeBytes += pointsMaxOf(keep) * Buffer.byteLength(path + exclude.join(""));
+    sizeBytes += pointsMaxOf(keep) * Buffer.byteLength(path + withoutLongLists(exclude).join(""));
   }
   if (points <= POINTS_MAX && sizeBytes <= POINT_BYTES_MAX) return;
   const limit = `${POINTS_MAX} restore points of all schedules, with ${POINT_BYTES_MAX} bytes of paths and excludes`;

@@ -35,6 +35,8 @@ export interface FileInfo {
   readonly xattrs?: Content["xattrs"] | undefined;
   /** See `plainModeOf`. Given only with `xattrs`. */
   readonly plainMode?: number | undefined;
+  /** See `selinuxTypeOf`. Given only with `xattrs`. */
+  readonly selinuxType?: string | undefined;
   /** Given with `xattrs`, for a file that is no revision. */
   readonly metadata?: FileMetadata;
 }

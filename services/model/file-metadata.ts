@@ -14,8 +14,10 @@ import {
   isPrivilege,
   NFS4_ACL,
   NO_XATTRS,
+  SELINUX,
   sameSystemXattrs,
   sameXattrs,
+  selinuxTypeOf,
   type Xattrs,
   xattrBytes,
   xattrsWithout,
@@ -168,7 +170,12 @@ export function plainModeOf(metadata: (Extras & { readonly mode: number }) | und
 /** The fields of a `FileInfo` that a listing lacks. */
 export function shownAttributesOf(metadata: Parameters<typeof plainModeOf>[0]) {
   const plainMode = plainModeOf(metadata);
-  return { xattrs: metadata?.xattrs, ...(plainMode !== undefined && { plainMode }) };
+  const selinuxType = selinuxTypeOf(metadata?.systemXattrs?.[SELINUX]);
+  return {
+    xattrs: metadata?.xattrs,
+    ...(plainMode !== undefined && { plainMode }),
+    ...(selinuxType && { selinuxType }),
+  };
 }
 
 export const shownRightsOf = (mode: number, rights: DirectoryRights | undefined) =>

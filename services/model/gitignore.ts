@@ -1,22 +1,23 @@
-import { Glob, GlobError } from "./glob.js";
+import { termsOf } from "./gitignore-syntax.js";
+import { Glob } from "./glob.js";
 
-/** For a line with wildcards. The time to read it grows with the square of its length. */
-const LINE_LENGTH_MAX = 1_024;
 /** A walk asks for the same few directories again and again. */
 const DIRECTORIES_MAX = 256;
-/** An escape, a set, stars, or any other character. */
-const TOKEN = /\\.|\[[!^]?\]?(?:\\.|\[:[a-z]+:\]|[^\]\\])*\]|\*+|./gsu;
+/** The globs of so many characters of patterns stay in memory. Further ones are compiled at each use. */
+const COMPILED_LENGTH_MAX = 128 * 1024;
+const PAUSE_LINES = 2_000;
 
 interface Rule {
+  /** The number of its line. Of all rules that match, the last one decides. */
+  readonly line: number;
   readonly excludes: boolean;
   readonly isForDirectories: boolean;
   /** Whether it is about the whole path. Otherwise it is about the last name, at any depth. */
   readonly isAnchored: boolean;
+  readonly pattern: string;
   /** All that it matches begins and ends with these, which spares most paths the glob. */
   readonly start: string;
   readonly end: string;
-  /** Undefined when it matches only `start`. */
-  readonly pattern: string | undefined;
   /** Compiled at the first use: most lines of a long file are never needed. False if it can match nothing. */
   glob?: Glob | false;
 }
@@ -26,19 +27,20 @@ interface Rule {
  * expressions, a caller's line could hold the event loop of a replica.
  */
 export class Gitignore {
-  /** The last line first: it decides. */
-  private readonly rules: readonly Rule[];
+  /** The rules without wildcards, which are most of a long file, by `keyOf`. */
+  private readonly plain = new Map<string, Rule>();
+  private readonly wild: Rule[] = [];
   private readonly directories = new Map<string, boolean>();
+  private readonly parsing: Generator<undefined>;
+  private compiledLength = 0;
 
-  /** Throws GlobError. */
   constructor(text: string) {
-    const lines = text.split("\n").filter((line) => line !== "" && !line.startsWith("#"));
-    if (lines.some(isTooLong)) throw new GlobError(`has a pattern of more than ${LINE_LENGTH_MAX} characters`);
-    this.rules = lines.map(ruleOf).reverse();
+    this.parsing = this.parse(text);
   }
 
   /** Whether an entry is excluded, by itself or with a directory above it. It pauses as `Glob.match` does. */
   *excludes(path: string, isDirectory: boolean): Generator<undefined, boolean> {
+    while (!this.parsing.next().done) yield;
     for (let end = path.indexOf("/"); end > 0; end = path.indexOf("/", end + 1)) {
       const directory = path.slice(0, end);
       const isExcluded = this.directories.get(directory) ?? (yield* this.decide(directory, true));
@@ -55,62 +57,73 @@ export class Gitignore {
     for (let step = match.next(); ; step = match.next()) if (step.done) return step.value;
   }
 
+  private *parse(text: string): Generator<undefined> {
+    for (const [at, line] of text.split("\n").entries()) {
+      if ((at + 1) % PAUSE_LINES === 0) yield;
+      if (line === "" || line.startsWith("#")) continue;
+      const rule = ruleOf(line, at);
+      if (rule.start !== rule.pattern) this.wild.push(rule);
+      else this.plain.set(keyOf(rule.pattern, rule.isAnchored, rule.isForDirectories), rule);
+    }
+    this.wild.reverse();
+  }
+
   private *decide(path: string, isDirectory: boolean): Generator<undefined, boolean> {
     const name = path.slice(path.lastIndexOf("/") + 1);
-    for (const rule of this.rules) {
-      const { excludes, isForDirectories, isAnchored, start, end, pattern } = rule;
+    const plain = this.lastPlain(path, name, isDirectory);
+    for (const rule of this.wild) {
+      const { line, excludes, isForDirectories, isAnchored, start, end } = rule;
+      if (plain && plain.line > line) break;
       const text = isAnchored ? path : name;
       if ((isForDirectories && !isDirectory) || !text.startsWith(start) || !text.endsWith(end)) continue;
-      if (pattern) rule.glob ??= compiled(pattern);
-      if (pattern ? rule.glob && (yield* rule.glob.match(text, false)) : text === start) return excludes;
+      const glob = rule.glob ?? (yield* this.compile(rule));
+      if (glob && (yield* glob.match(text, false))) return excludes;
       yield;
     }
-    return false;
+    return plain?.excludes ?? false;
+  }
+
+  private lastPlain(path: string, name: string, isDirectory: boolean): Rule | undefined {
+    let last: Rule | undefined;
+    for (const isForDirectories of isDirectory ? [false, true] : [false])
+      for (const key of [keyOf(path, true, isForDirectories), keyOf(name, false, isForDirectories)]) {
+        const rule = this.plain.get(key);
+        if (rule && rule.line > (last?.line ?? -1)) last = rule;
+      }
+    return last;
+  }
+
+  private *compile(rule: Rule): Generator<undefined, Glob | false> {
+    const terms = yield* termsOf(rule.pattern, rule.isAnchored);
+    const glob = terms !== undefined && Glob.of(terms);
+    if (!glob || this.compiledLength < COMPILED_LENGTH_MAX) rule.glob = glob;
+    // The glob of a very long pattern has few terms for its length.
+    if (glob) this.compiledLength += Math.min(rule.pattern.length, COMPILED_LENGTH_MAX / 16);
+    return glob;
   }
 }
 
-function ruleOf(line: string): Rule {
-  const tokens: string[] = line.match(TOKEN) ?? [];
-  while (tokens.at(-1) === " ") tokens.pop();
-  const excludes = tokens[0] !== "!";
-  if (!excludes) tokens.shift();
-  const isForDirectories = tokens.at(-1) === "/";
-  if (isForDirectories) tokens.pop();
-  const isAnchored = tokens.includes("/");
-  if (tokens[0] === "/") tokens.shift();
-  const plain = (some: readonly string[]): string => some.map((each) => each.replace(/^\\(?=.)/s, "")).join("");
-  const [first, last] = [tokens.findIndex(isWild), tokens.findLastIndex(isWild)];
-  const rule = { excludes, isForDirectories, isAnchored };
-  if (first < 0) return { ...rule, start: plain(tokens), end: "", pattern: undefined };
-  const glob = tokens.map((token, at) => {
-    if (!isWild(token)) return plain([token]).replace(/^[!-.:-@[-`{-~]$/, "\\$&");
-    if (token.startsWith("[")) return withoutBackwardRanges(token);
-    if (!token.startsWith("**")) return token;
-    const isWholeName = (tokens[at - 1] ?? "/") === "/" && (tokens[at + 1] ?? "/") === "/";
-    // At the end, two stars stand for all in a directory, and not for that itself.
-    return !isWholeName || !isAnchored ? "*" : at === tokens.length - 1 ? "**/*" : "**";
-  });
+const keyOf = (text: string, isAnchored: boolean, isForDirectories: boolean): string =>
+  `${Number(isAnchored)}${Number(isForDirectories)}${text}`;
+
+function ruleOf(text: string, line: number): Rule {
+  const excludes = !text.startsWith("!");
+  const trimmed = withoutTrailingSpaces(excludes ? text : text.slice(1));
+  const isForDirectories = trimmed.endsWith("/");
+  const named = isForDirectories ? trimmed.slice(0, -1) : trimmed;
+  const pattern = named.replace(/^\//, "");
+  const [start = ""] = pattern.split(/[*?[\\]/, 1);
+  const lastSpecial = Math.max(...[..."*?]\\"].map((each) => pattern.lastIndexOf(each)));
   // Two stars may stand for no name, and then take the slash behind them along.
-  const end = plain(tokens.slice(last + 1)).replace(/^\//, "");
-  return { ...rule, start: plain(tokens.slice(0, first)), end, pattern: glob.join("") };
+  const end = pattern.slice(lastSpecial + 1).replace(/^\//, "");
+  return { line, excludes, isForDirectories, isAnchored: named.includes("/"), pattern, start, end };
 }
 
-const isWild = (token: string): boolean => /^(\*|\?|\[.)/s.test(token);
-
-export const isTooLong = (line: string): boolean => line.length > LINE_LENGTH_MAX && /[*?[]/.test(line);
-
-/** In git, a range such as `a-Z` matches only its first character. */
-const withoutBackwardRanges = (set: string): string =>
-  set.replace(/^\[[!^]?|\[:[a-z]+:\]|(\\?(.))(?:-(?!\]$)\\?(.))?/gsu, (all, first, low, high) =>
-    high && high.codePointAt(0) < low.codePointAt(0) ? `${first}-${first}` : all,
-  );
-
-/** In git, a line with an unknown class matches nothing. */
-function compiled(pattern: string): Glob | false {
-  try {
-    return Glob.parse(pattern);
-  } catch (error) {
-    if (error instanceof GlobError) return false;
-    throw error;
-  }
+/** A space stays if an odd number of backslashes stands before it. */
+function withoutTrailingSpaces(text: string): string {
+  let end = text.length;
+  while (text[end - 1] === " ") end -= 1;
+  let backslashes = 0;
+  while (text[end - 1 - backslashes] === "\\") backslashes += 1;
+  return text.slice(0, end + (backslashes % 2));
 }

@@ -17,7 +17,7 @@ const DEPTH_MAX = 32;
 const RANGE_VALUES_MAX = 1_000;
 const NEGATION = "has a !(…) inside brackets, around a slash, or beside other wildcards of its name: use an exclusion";
 
-const CLASSES: Readonly<Record<string, RegExp>> = {
+export const CLASSES: Readonly<Record<string, RegExp>> = {
   alnum: /[a-zA-Z0-9]/,
   alpha: /[a-zA-Z]/,
   ascii: /\p{ASCII}/u,
@@ -34,22 +34,22 @@ const CLASSES: Readonly<Record<string, RegExp>> = {
   xdigit: /[a-fA-F0-9]/,
 };
 
-const codeOf = (character: string): number => character.codePointAt(0) as number;
-const literal = (character: string): Term => {
+export const codeOf = (character: string): number => character.codePointAt(0) as number;
+export const literal = (character: string): Term => {
   const wanted = codeOf(character);
   return { is: "character", fits: (code) => code === wanted, literal: wanted };
 };
 const text = (characters: Iterable<string>): Term[] => [...characters].map(literal);
-const choice = (...among: Sequence[]): Term => ({ is: "choice", among });
+export const choice = (...among: Sequence[]): Term => ({ is: "choice", among });
 const repeat = (body: Sequence, isOptional = true): Term => ({ is: "repeat", body, isOptional });
 const isLiteral = (term: Term): boolean => term.is === "character" && term.literal !== undefined;
 const isSlash = (term: Term): boolean => term.is === "character" && term.literal === SLASH;
 
-const ONE: Term = { is: "character", fits: (code) => code !== SLASH };
+export const ONE: Term = { is: "character", fits: (code) => code !== SLASH };
 const between = (low: number, high: number): Term => ({ is: "character", fits: (code) => low <= code && code <= high });
 const DIGIT = between(codeOf("0"), codeOf("9"));
-const STAR = repeat([ONE]);
-const ANYTHING = repeat([{ is: "character", fits: () => true }]);
+export const STAR = repeat([ONE]);
+export const ANYTHING = repeat([{ is: "character", fits: () => true }]);
 
 /** Throws GlobError. */
 export function parseGlob(glob: string): Sequence {

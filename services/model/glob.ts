@@ -28,14 +28,19 @@ export class Glob {
 
   private constructor(
     terms: Sequence,
-    private readonly size: { states: number },
+    private readonly size: { states: number; readonly statesMax: number },
   ) {
     this.start = this.sequence(terms, this.end);
   }
 
   /** Throws GlobError. */
   static parse(glob: string): Glob {
-    return new Glob(parseGlob(glob), { states: 0 });
+    return new Glob(parseGlob(glob), { states: 0, statesMax: STATES_MAX });
+  }
+
+  /** For another syntax, whose parser bounds the number of terms. */
+  static of(terms: Sequence): Glob {
+    return new Glob(terms, { states: 0, statesMax: Number.POSITIVE_INFINITY });
   }
 
   /** With `orAbove`, it is enough that a directory above `path` matches. */
@@ -103,7 +108,7 @@ export class Glob {
 
   private term(term: Term, next: State): State {
     this.size.states += 1;
-    if (this.size.states > STATES_MAX) throw new GlobError("is too large: split it, or shorten its ranges");
+    if (this.size.states > this.size.statesMax) throw new GlobError("is too large: split it, or shorten its ranges");
     if (term.is === "character") return { fits: term.fits, next: [next], step: 0 };
     if (term.is === "choice") return { next: term.among.map((each) => this.sequence(each, next)), step: 0 };
     if (term.is === "unless") return { unless: new Glob(term.body, this.size), next: [next], step: 0 };

@@ -2,18 +2,28 @@
 
 import { hash } from "node:crypto";
 import { type Content, sameBytes } from "./content.js";
-import { metadataOf, NO_ATTRIBUTES } from "./file-metadata.js";
+import { type ExtendedAttributes, metadataOf, NO_ATTRIBUTES, sameMetadata } from "./file-metadata.js";
 
 /** Linux gives every link these bits, and never looks at them. */
 export const LINK_MODE = 0o777;
 /** PATH_MAX, without the zero at the end. */
 export const LINK_BYTES_MAX = 4095;
 
+/** Linux gives a link no ACL and no `user.` attribute. */
+export type LinkAttributes = Pick<ExtendedAttributes, "systemXattrs">;
+
+const linkMetadataOf = (owner: Content["owner"], { systemXattrs }: LinkAttributes) =>
+  metadataOf({ mode: LINK_MODE, owner }, { ...NO_ATTRIBUTES, systemXattrs });
+
+/** Whether a live link has the owner and the attributes of `content`. */
+export const sameLinkMetadata = (content: Content, owner: Content["owner"], found: LinkAttributes): boolean =>
+  sameMetadata(linkMetadataOf(content.owner, content), linkMetadataOf(owner, found));
+
 /** A link's bytes are its target, so the store, packs and verification treat it as a small file. */
-export const linkContent = (target: Uint8Array, owner: Content["owner"]): Content => ({
+export const linkContent = (target: Uint8Array, owner: Content["owner"], attributes: LinkAttributes): Content => ({
   sha256: hash("sha256", target, "buffer"),
   sizeBytes: target.length,
-  ...metadataOf({ mode: LINK_MODE, owner }, NO_ATTRIBUTES),
+  ...linkMetadataOf(owner, attributes),
   link: target,
   body: { inline: target },
 });

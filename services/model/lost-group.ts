@@ -1,13 +1,12 @@
 /** An entry that cannot keep its group gets another one. That group must gain no right that others lacked. */
 
 import { hasEntries, withNarrowGroup } from "./acl.js";
+import { modeWithoutGroup } from "./acl-text.js";
 
 interface Granted {
   readonly mode: number;
   readonly acl?: Uint8Array | undefined;
 }
-
-export const modeWithoutGroup = (mode: number): number => mode & ~((~mode & 0o7) << 3);
 
 /** `wanted` for another group. With an ACL the group bits are its mask, which stays for the named users and groups. */
 export const withoutGroup = <Of extends Granted>(wanted: Of): Of =>

@@ -35,6 +35,8 @@ export type Source =
       readonly sparesFile?: boolean;
       /** Where the link was, if the caller moves it by other means than a source "path". */
       readonly origin?: FilePath;
+      /** Those of the link at `origin`. */
+      readonly attributes?: Pick<Content, "systemXattrs">;
     }
   /** Received into `uploads/` before the operation began. */
   | { readonly from: "upload"; readonly uploadId: string; readonly sizeBytes: number; readonly sha256: Uint8Array }

@@ -1,7 +1,7 @@
 import { bytesOfSpelling, firstRefusedIn, hasEscapes, NAME_BYTES_MAX, spelled } from "./spelling.js";
 
 /** Of the spelling. Leaves room for the root's own path below PATH_MAX (4,096). */
-const PATH_BYTES_MAX = 2048;
+export const PATH_BYTES_MAX = 2048;
 const DEPTH_MAX = 64;
 
 /** The store of this volume or of one within it, and the names that NFS gives to deleted files that are open. */

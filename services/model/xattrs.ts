@@ -5,7 +5,7 @@ export type Xattrs = Readonly<Record<string, Uint8Array>>;
 
 export const NO_XATTRS: Xattrs = Object.freeze({});
 export const NFS4_ACL = "system.nfs4_acl";
-const SELINUX = "security.selinux";
+export const SELINUX = "security.selinux";
 
 /** These describe one inode or its place on the servers. On another file they would do damage. */
 const OF_FILE_SYSTEM = new RegExp(
@@ -44,6 +44,9 @@ export const sameXattrs = (left: Xattrs, right: Xattrs): boolean =>
 
 /** Without the level, which container runtimes change for a whole volume at each start. */
 const contextOf = (label: Uint8Array): string => Buffer.from(label).toString().split(/[:\0]/, 3).join(":");
+
+/** The part of an SELinux label that grants rights, such as "httpd_sys_content_t". Empty without a label. */
+export const selinuxTypeOf = (label: Uint8Array | undefined): string => (label && contextOf(label).split(":")[2]) ?? "";
 
 /** Whether `found` has this system attribute. */
 export const hasSystemXattr = (found: Xattrs, name: string, value: Uint8Array): boolean =>

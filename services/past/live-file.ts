@@ -1,4 +1,4 @@
-import { metadataOf, NO_ATTRIBUTES } from "../model/file-metadata.js";
+import { metadataOf } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import { readHandle } from "../storage/objects/store.js";
 import { outsideEtagOf } from "../storage/protocol/heads.js";
@@ -31,5 +31,5 @@ export async function liveFile(volume: Volume, path: FilePath, stamp: string, ch
   const link = stat.type === "symlink" ? await volume.readLink(name) : undefined;
   const after = link && (await volume.stat(name));
   if (stat.type === "symlink" && !(after && hasStamp(after, stamp))) throw changed();
-  return { ...stat, link, ...metadataOf(stat, link ? NO_ATTRIBUTES : await volume.extended(name)), read };
+  return { ...stat, link, ...metadataOf(stat, await volume.extended(name)), read };
 }

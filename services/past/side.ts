@@ -29,7 +29,7 @@ export async function sideOf({ volume, revisions, store }: PastDependencies, ent
     return { ...live, sha256 };
   }
   const content = file.link
-    ? linkContent(file.link, file.owner ?? { uid: 0, gid: 0 })
+    ? linkContent(file.link, file.owner ?? { uid: 0, gid: 0 }, { systemXattrs: undefined })
     : ((entry.revision ?? (await revisions.find(path, file.revision))).content as Content);
   return {
     ...content,

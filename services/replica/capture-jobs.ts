@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import type { Logger } from "pino";
 import { Alarms } from "../capture/alarms/alarms.js";
 import { Lookout } from "../capture/alarms/lookout.js";
@@ -78,6 +79,6 @@ export function buildCapturing(
     alarms,
     lookout,
     status: new Status(engine),
-    excludeCheck: new ExcludeCheck(engine),
+    excludeCheck: new ExcludeCheck(engine, resolve(limits.volumeRoot)),
   };
 }

@@ -29,6 +29,7 @@ import { Feed } from "../read/watch/feed.js";
 import { Watches } from "../read/watch/watches.js";
 import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
+import { defaultOwnershipOf } from "../volume/default-ownership.js";
 import { storeMarkOf } from "../volume/store-mark.js";
 import { buildCapturing } from "./capture-jobs.js";
 import { carryingPolicies } from "./carrying-submit.js";
@@ -120,7 +121,7 @@ export function serve(
     mutations,
     copies: new Copies(files, revisions),
     trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
-    reading: new Reading(volumeName, files, revisions, engine.store),
+    reading: new Reading(volumeName, files, revisions, engine.store, defaultOwnershipOf(config.volumeRoot)),
     moveEnds: new MoveEndFinder(journals, revisions),
     watches,
     past: engine,

@@ -1,3 +1,4 @@
+import { modeWithoutGroup } from "../model/acl-text.js";
 import { sameBytes } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
@@ -11,7 +12,7 @@ import {
   withoutPrivileges,
 } from "../model/file-metadata.js";
 import { hasContent, sameTarget } from "../model/link.js";
-import { modeWithoutGroup, withoutGroup } from "../model/lost-group.js";
+import { withoutGroup } from "../model/lost-group.js";
 import type { FilePath } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import type { SourceRevision } from "../past/held.js";

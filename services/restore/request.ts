@@ -37,6 +37,8 @@ export interface RestoreRequest {
   readonly switchTo?: { readonly link: FilePath; readonly release: number } | undefined;
   /** The snapshot has only the link of a deployed path, and not this release, to which it leads. */
   readonly missingRelease?: FilePath | undefined;
+  /** The directory of the volume on the host that took the request, for excludes that begin with it. */
+  readonly hostRoot?: string;
   readonly warnings?: readonly string[];
   /** The job takes no lease on its tree. */
   readonly allowWriters?: boolean;

@@ -1,4 +1,6 @@
-import { otherReadingsOf } from "../model/exclude.js";
+import { mapInSlices } from "../model/event-loop.js";
+import { GITIGNORE } from "../model/exclude.js";
+import { otherReadingsOf, patternsIn } from "../model/foreign-excludes.js";
 import { type FilePath, isBelow } from "../model/path.js";
 import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { left, type Step } from "./step.js";
@@ -8,15 +10,22 @@ export const SPARED =
 
 /** The paths that a job does not delete, although no exclude matches them: one would in `sync`, rsync or restic. */
 export class Spared {
-  private readonly globs: TreeGlobs;
+  private globs: Promise<TreeGlobs> | undefined;
 
-  constructor(private readonly scope: PathScope) {
-    const { path, exclude } = scope;
-    this.globs = new TreeGlobs({ path, tree: true, include: [], exclude: otherReadingsOf(path, exclude) });
-  }
+  constructor(private readonly scope: PathScope & { readonly hostRoot?: string }) {}
 
   async has(path: string): Promise<boolean> {
-    return isBelow(path, this.scope.path) && !(await this.globs.selects(path));
+    this.globs ??= this.readOtherwise();
+    return isBelow(path, this.scope.path) && !(await (await this.globs).selects(path));
+  }
+
+  private async readOtherwise(): Promise<TreeGlobs> {
+    const { scope } = this;
+    const readings = (await mapInSlices(patternsIn(scope.exclude), (each) => otherReadingsOf(each, scope))).flat();
+    const exclude = readings.flatMap(({ isLine, text }) => (isLine ? [] : text));
+    const lines = readings.flatMap(({ isLine, text }) => (isLine ? text : []));
+    if (lines.length > 0) exclude.push(GITIGNORE + lines.join("\n"));
+    return new TreeGlobs({ path: scope.path, tree: true, include: [], exclude });
   }
 
   /** Replaces the steps that would delete such a path, and returns their paths. */

@@ -5,7 +5,7 @@ import { seenOf } from "../history/claims/workplace.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
 import { eachOf } from "../model/each.js";
 import { widensMode } from "../model/file-metadata.js";
-import { LINK_MODE, linkContent, sameTarget } from "../model/link.js";
+import { sameTarget } from "../model/link.js";
 import type { RevisionId } from "../model/loan.js";
 import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/path.js";
@@ -290,12 +290,13 @@ export class Staging {
     const { intent } = unit;
     const name = volume.control(staged);
     await this.checkLink(unit, target);
-    const inherited = async () => (await this.places.permissions.ofFile(asIntent(intent), undefined, LINK_MODE)).owner;
-    const owner = intent.owner ?? attributes?.owner ?? (await inherited());
-    const stat = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
-    if (isUnowned(owner, stat.owner)) this.places.unowned.add(intent.path);
+    // A link that replaces another one keeps the system attributes of that.
+    const source = attributes ?? (unit.base.stat?.type === "symlink" ? { systemXattrs: undefined } : undefined);
+    const made = await this.places.permissions.makeLink(asIntent(intent), name, target, source, this.mtimeOf(unit));
+    if (made.isUnowned) this.places.unowned.add(intent.path);
+    if (made.isStripped) this.places.stripped.add(intent.path);
     assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
-    return { content: linkContent(target, stat.owner), inode: stat.inode, mtimeNs: stat.mtimeNs, read: () => [target] };
+    return { content: made.content, inode: made.inode, mtimeNs: made.mtimeNs, read: () => [target] };
   }
 
   private mismatch({ intent: { path, source }, origin }: Unit): Error {

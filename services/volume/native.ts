@@ -28,6 +28,7 @@ const syncfs = libc.func("int syncfs(int fd)");
 const statx = libc.func("int statx(int at, const char *path, int flags, unsigned int mask, _Out_ uint8_t *found)");
 const faccessat = libc.func("int faccessat(int at, const char *path, int mode, int flags)");
 const fsetxattr = libc.func("int fsetxattr(int fd, const char *name, const uint8_t *value, size_t size, int flags)");
+const lsetxattr = libc.func("int lsetxattr(const char *path, const char *name, const uint8_t *value, size_t, int)");
 const fremovexattr = libc.func("int fremovexattr(int fd, const char *name)");
 const llistxattr = libc.func("int64_t llistxattr(const char *path, _Out_ uint8_t *list, size_t size)");
 const listxattr = libc.func("int64_t listxattr(const char *path, _Out_ uint8_t *list, size_t size)");
@@ -268,8 +269,17 @@ export const hasXattrsSync = (fd: number): boolean => Number(flistxattr(fd, null
 /** Whether what is at `path` certainly has no extended attributes, on this thread. A symlink is not followed. */
 export const isBareSync = (path: string): boolean => Number(llistxattr(cString(path), null, 0)) === 0;
 
-export async function setXattr(fd: number, name: string, value: Uint8Array): Promise<void> {
-  await callInPool(fsetxattr, fd, name, value, value.length, 0);
+/** An open file, or a path. A symbolic link at that path is not followed. */
+export type XattrHolder = number | string;
+
+export async function setXattr(holder: XattrHolder, name: string, value: Uint8Array): Promise<void> {
+  if (typeof holder === "number") await callInPool(fsetxattr, holder, name, value, value.length, 0);
+  else await callInPool(lsetxattr, cString(holder), name, value, value.length, 0);
+}
+
+export function setXattrSync(holder: XattrHolder, name: string, value: Uint8Array): void {
+  const [set, target] = typeof holder === "number" ? [fsetxattr, holder] : [lsetxattr, cString(holder)];
+  if (set(target, name, value, value.length, 0) < 0) throw lastError("setxattr");
 }
 
 export async function removeXattr(fd: number, name: string): Promise<void> {
@@ -296,18 +306,20 @@ export const readXattr = (path: string, name: string): Promise<Buffer> =>
 
 const scratch = Buffer.allocUnsafeSlow(KERNEL_BYTES_MAX);
 
-/** As `listXattrs`, for an open file and on this thread. */
-export function listXattrsSync(fd: number): string[] {
-  const path = `/proc/self/fd/${fd}`;
+/** As `listXattrs`, on this thread. */
+export function listXattrsSync(holder: XattrHolder): string[] {
+  const [list, path] =
+    typeof holder === "number" ? [listxattr, `/proc/self/fd/${holder}`] : [llistxattr, cString(holder)];
   // Most files have none, which a call without a buffer tells.
-  const sizeBytes = Number(listxattr(path, null, 0)) && Number(listxattr(path, scratch, scratch.length));
+  const sizeBytes = Number(list(path, null, 0)) && Number(list(path, scratch, scratch.length));
   if (sizeBytes < 0) throw lastError("listxattr");
   return sizeBytes === 0 ? [] : namesIn(scratch.subarray(0, sizeBytes));
 }
 
-/** As `readXattr`, for an open file and on this thread. */
-export function readXattrSync(fd: number, name: string): Uint8Array {
-  const sizeBytes = Number(getxattr(`/proc/self/fd/${fd}`, name, scratch, scratch.length));
+/** As `readXattr`, on this thread. */
+export function readXattrSync(holder: XattrHolder, name: string): Uint8Array {
+  const [get, path] = typeof holder === "number" ? [getxattr, `/proc/self/fd/${holder}`] : [lgetxattr, cString(holder)];
+  const sizeBytes = Number(get(path, name, scratch, scratch.length));
   if (sizeBytes < 0) throw lastError("getxattr");
   return new Uint8Array(scratch.subarray(0, sizeBytes));
 }

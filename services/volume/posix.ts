@@ -31,7 +31,6 @@ import { makeLink, readLink } from "./symlinks.js";
 import { thread, threadVolumes } from "./thread.js";
 import { setTimeAt } from "./times.js";
 import {
-  type Attributes,
   type Direction,
   type DryRunOptions,
   type Examined,
@@ -41,6 +40,7 @@ import {
   type LiveEntry,
   type LiveName,
   type Name,
+  type NewLink,
   type Space,
   type Stat,
   type Surveyed,
@@ -274,7 +274,7 @@ export class PosixVolume implements Volume {
     return this.calls.unlink(name.at);
   }
 
-  makeLink(name: Name, target: Uint8Array, attributes: Pick<Attributes, "owner" | "mtimeNs">): Promise<Stat> {
+  makeLink(name: Name, target: Uint8Array, attributes: NewLink): Promise<Stat> {
     return makeLink(name.at, target, attributes);
   }
 

@@ -13,6 +13,7 @@ import { projectOf, setProject } from "./rename-boundary.js";
 import { steady } from "./steady.js";
 import { makeLink, readLink } from "./symlinks.js";
 import type { Comeback, Stat } from "./volume.js";
+import { xattrsAt } from "./xattrs.js";
 
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
 const AT_FDCWD = -100;
@@ -77,7 +78,7 @@ async function remakeLink(staged: string, stat: Stat, id: number): Promise<void>
   await pulse.watch(mkdir(scratch, 0o700));
   try {
     await assign(scratch, id, true);
-    await makeLink(`${scratch}/link`, target, stat);
+    await makeLink(`${scratch}/link`, target, { ...stat, ...(await xattrsAt(staged)).extended });
     await assign(scratch, id, false);
     await callInPool(renameat2, AT_FDCWD, staged, AT_FDCWD, `${scratch}/link`, RENAME_EXCHANGE);
   } finally {

@@ -7,7 +7,8 @@ import { NOT_GIVEN, NOTHING } from "./pool.js";
 import { counted } from "./pulse.js";
 import { again, steady } from "./steady.js";
 import { setTimeAt } from "./times.js";
-import { type Attributes, codeOf, type Stat, succeeded, unless } from "./volume.js";
+import { codeOf, type NewLink, type Stat, succeeded, unless } from "./volume.js";
+import { writeXattrs } from "./xattr-writes.js";
 
 const [symlink, readlink] = [promisify(fs.symlink), promisify(fs.readlink)];
 const read = again(counted((path: string) => readlink(onDisk(path), { encoding: "buffer" })));
@@ -21,7 +22,7 @@ export const readLink = (path: string): Promise<Uint8Array | undefined> => unles
 export async function makeLink(
   path: string,
   target: Uint8Array,
-  { owner, mtimeNs }: Pick<Attributes, "owner" | "mtimeNs">,
+  { owner, mtimeNs, systemXattrs = {} }: NewLink,
 ): Promise<Stat> {
   await make(target, path).catch(async (error: unknown) => {
     // The same link: it was made, and the reply was lost.
@@ -31,6 +32,7 @@ export async function makeLink(
   // Only root may give it to another user. Others may still give it to a group of theirs.
   if (owner && !(await succeeded(lchown(path, owner.uid, owner.gid), NOT_GIVEN)))
     await succeeded(lchown(path, -1, owner.gid), NOT_GIVEN);
+  await writeXattrs(path, Object.entries(systemXattrs));
   await setTimeAt(path, mtimeNs);
   return await steady.lstat(path);
 }

@@ -1,11 +1,14 @@
 import fs from "node:fs";
 import * as nodePath from "node:path";
 import { promisify } from "node:util";
+import type { LiveAttributes } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
+import { spelled } from "../model/spelling.js";
 import { NOTHING } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { toStat } from "./stat.js";
 import { type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "./volume.js";
+import { xattrsAt } from "./xattrs.js";
 
 const [link, lstat, rename, unlink] = [fs.link, fs.lstat, fs.rename, fs.unlink].map((call) => promisify(call)) as [
   (from: Buffer, to: string) => Promise<void>,
@@ -57,6 +60,10 @@ export class UnnamedEntry implements AsyncDisposable {
   /** Undefined when it is no symbolic link. */
   readLink(): Promise<Uint8Array | undefined> {
     return unless([...NOTHING, "EINVAL"], pulse.watch(readlink(this.at, "buffer")));
+  }
+
+  async extended(): Promise<LiveAttributes> {
+    return (await xattrsAt(spelled(this.at))).extended;
   }
 
   /** Gives the file a second name while `use` works with it, because the calls of a volume take no bytes for a name. */

@@ -48,6 +48,8 @@ export interface DryRunOptions {
   readonly comeback?: Comeback | undefined;
 }
 
+export type NewLink = Pick<Attributes, "owner" | "mtimeNs" | "systemXattrs">;
+
 export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** What a directory holds at one name. */
@@ -264,10 +266,10 @@ export interface Volume {
   link(source: Name, target: Name): Promise<void>;
   unlink(name: Name): Promise<void>;
   /**
-   * Makes a symbolic link in a directory that no other program knows, and returns its attributes. The owner is set as
+   * Makes a symbolic link in a directory that no other program knows, and returns its attributes. They are set as
    * far as this process has the right to. Throws EEXIST when something else has the name.
    */
-  makeLink(name: Name, target: Uint8Array, attributes: Pick<Attributes, "owner" | "mtimeNs">): Promise<Stat>;
+  makeLink(name: Name, target: Uint8Array, attributes: NewLink): Promise<Stat>;
   /** The target of a symbolic link; undefined when nothing is there, or something else. */
   readLink(name: Name): Promise<Uint8Array | undefined>;
   /** With permission bits `mode`, or for the service alone. */

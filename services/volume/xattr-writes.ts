@@ -1,9 +1,10 @@
 /** Applies extended attributes and ACLs. The threads of a `Filler` follow the same order with synchronous calls. */
 
+import { dirname } from "node:path";
 import { hasEntries } from "../model/acl.js";
 import { hasOnlyModeAndOwner, modeUnder, type PartialMetadata } from "../model/file-metadata.js";
 import { isPrivilege, isSystemXattr, NFS4_ACL, NO_XATTRS } from "../model/xattrs.js";
-import { setXattr } from "./native.js";
+import { setXattr, type XattrHolder } from "./native.js";
 import { statfs } from "./pool.js";
 import { type Attributes, codeOf, USER, XattrRefusedError } from "./volume.js";
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR } from "./xattrs.js";
@@ -44,15 +45,20 @@ export const stepAttributesOf = (all: Attributes): Attributes =>
  * Sets what the file system and the rights of this process allow. Returns the names of the rest. Throws
  * XattrRefusedError as `Attributes.demandsXattrs` says.
  */
-export async function writeXattrs(fd: number, writes: readonly XattrWrite[], demandsXattrs = false): Promise<string[]> {
+export async function writeXattrs(
+  holder: XattrHolder,
+  writes: readonly XattrWrite[],
+  demandsXattrs = false,
+): Promise<string[]> {
   const refused: string[] = [];
   for (const [name, value] of writes)
     try {
-      await setXattr(fd, name, value);
+      await setXattr(holder, name, value);
     } catch (error) {
       const code = codeOf(error) ?? "";
+      const nearby = typeof holder === "number" ? `/proc/self/fd/${holder}` : dirname(holder);
       // Few file systems take as many bytes as the kernel, and ext4 says ENOSPC although it has space.
-      const hasSpace = code === "ENOSPC" && (await statfs(`/proc/self/fd/${fd}`)).bavail > BLOCKS_FREE_MIN;
+      const hasSpace = code === "ENOSPC" && (await statfs(nearby)).bavail > BLOCKS_FREE_MIN;
       if (!hasSpace && !NOT_HELD.includes(code) && (name.startsWith(USER) || !NOT_ALLOWED.includes(code))) throw error;
       if (demandsXattrs && !isSystemXattr(name)) throw new XattrRefusedError(error);
       refused.push(name);

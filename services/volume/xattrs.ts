@@ -3,7 +3,7 @@
 import { NO_ACL } from "../model/acl.js";
 import { type LiveAttributes, NO_ATTRIBUTES } from "../model/file-metadata.js";
 import { isSystemXattr, isTrivialNfs4Acl, NFS4_ACL } from "../model/xattrs.js";
-import { listXattrs, listXattrsSync, readXattr, readXattrSync } from "./native.js";
+import { listXattrs, listXattrsSync, readXattr, readXattrSync, type XattrHolder } from "./native.js";
 import { codeOf, USER, unless, XATTR_BYTES_MAX } from "./volume.js";
 
 export const ACCESS_ACL_XATTR = "system.posix_acl_access";
@@ -41,23 +41,23 @@ export async function xattrsAt(path: string, withUser = true): Promise<FoundXatt
   return found.all();
 }
 
-/** As `xattrsAt`, for an open file and on this thread. */
-export function xattrsOfSync(fd: number): FoundXattrs {
-  const names = ignoring(ABSENT, () => listXattrsSync(fd));
+/** As `xattrsAt`, on this thread. */
+export function xattrsOfSync(holder: XattrHolder): FoundXattrs {
+  const names = ignoring(ABSENT, () => listXattrsSync(holder));
   if (!names?.length) return NONE_FOUND;
   const found = new Collected();
   for (const name of names.filter(isStored))
     found.add(
       name,
-      ignoring(ignoredFor(name), () => readXattrSync(fd, name)),
+      ignoring(ignoredFor(name), () => readXattrSync(holder, name)),
     );
   return found.all();
 }
 
 /** Undefined after any failure. The single calls of `Volume` then meet it again, and explain it. */
-export function tryXattrsOfSync(fd: number): FoundXattrs | undefined {
+export function tryXattrsOfSync(holder: XattrHolder): FoundXattrs | undefined {
   try {
-    return xattrsOfSync(fd);
+    return xattrsOfSync(holder);
   } catch {
     return undefined;
   }
@@ -65,7 +65,7 @@ export function tryXattrsOfSync(fd: number): FoundXattrs | undefined {
 
 /** `Volume.assignsXattrs`, told from a directory that the service has made. */
 export const assignsXattrsIn = async (directory: number): Promise<boolean> =>
-  (await listXattrs(`/proc/self/fd/${directory}/`).catch(() => [])).some(isSystemXattr);
+  (await listXattrs(`/proc/self/holder/${directory}/`).catch(() => [])).some(isSystemXattr);
 
 function ignoring<T>(codes: readonly string[], call: () => T): T | undefined {
   try {

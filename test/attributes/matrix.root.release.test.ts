@@ -19,9 +19,6 @@ import { attributesAt, COLUMNS, DIRECTORIES, FILES, plantSamples, shell } from "
 /** Gets a fresh tree of samples with a snapshot of its name. Returns where the result is, if not in that place. */
 type Way = (tree: string) => Promise<unknown>;
 
-/** A copy on another host belongs to whoever makes it, and has the label of its place. */
-const OF_TARGET = ["owner", "SELinux label"];
-
 test("each attribute is kept or reported, and no copy is more open", {
   skip: whyNoMount("setfacl", "setfattr"),
   timeout: 900_000,
@@ -39,7 +36,8 @@ test("each attribute is kept or reported, and no copy is more open", {
   const run = async (words: string, expected = 0): Promise<void> => {
     const { code, stderr } = await safefile(words.split(" "), { address: replica.address, cwd: local });
     assert.equal(code, expected, `${words}: ${stderr}`);
-    reported += Number(/(\d+) entr\w+ (did not keep all|are not copied)/.exec(stderr)?.[1] ?? 0);
+    for (const [, count] of stderr.matchAll(/(\d+) entr\w+ (did not keep all|are not copied)/g))
+      reported += Number(count);
   };
   const into = (target: string, words: string, code = 0) => run(words, code).then(() => target);
   const eachFile = async (tree: string, change: (path: string) => Promise<MutationResult>): Promise<void> => {
@@ -153,7 +151,7 @@ test("each attribute is kept or reported, and no copy is more open", {
         const tree = await freshTree();
         reported = 0;
         const result = String((await way(tree)) ?? `${volume}/${tree}`);
-        assertRow(name, ...(await cellsOf(source, result, reported, /put|get/.test(name))));
+        assertRow(name, ...(await cellsOf(source, result, reported)));
       });
 
   await t.test("the mount", async () => {
@@ -171,7 +169,7 @@ test("each attribute is kept or reported, and no copy is more open", {
   });
 });
 
-async function cellsOf(source: string, result: string, reported: number, crossesHosts: boolean): Promise<string[]> {
+async function cellsOf(source: string, result: string, reported: number): Promise<string[]> {
   const cells: string[] = [];
   let losses = 0;
   for (const [at, column] of COLUMNS.entries()) {
@@ -187,8 +185,8 @@ async function cellsOf(source: string, result: string, reported: number, crosses
         [],
         `${column}: ${entry}`,
       );
-      cell = crossesHosts && OF_TARGET.includes(column) ? "the target's" : "reported";
-      if (cell === "reported") losses += 1;
+      cell = "reported";
+      losses += 1;
     }
     cells.push(cell);
   }

@@ -3,8 +3,10 @@ import { execSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { excludesFor, otherReadingsOf } from "../../services/model/exclude.js";
+import { excludesFor } from "../../services/model/exclude.js";
+import { Gitignore } from "../../services/model/gitignore.js";
 import { TreeGlobs } from "../../services/read/query/tree-globs.js";
+import { Spared } from "../../services/restore/spared.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 
@@ -34,6 +36,10 @@ test("the service reads a .gitignore as git does", async (t) => {
     "[ab]",
     "[!a]*",
     "*b",
+    "[]a-b]",
+    "[a-]*",
+    "[[:alpha:].]*",
+    "a\\ b",
   ];
   const some = (among: readonly string[]) => Array.from({ length: pick([1, 1, 2, 3]) }, () => pick(among)).join("/");
   const dir = await tempDir(Cleanup.of(t));
@@ -61,9 +67,27 @@ test("the service reads a .gitignore as git does", async (t) => {
 
 test("each glob that is taken has other readings that are taken, and an anchored one spares no more", async () => {
   const spares = async (glob: string, path: string) =>
-    !(await globsOf("t", otherReadingsOf("t", [glob])).selects(path));
+    await new Spared({ path: "t", tree: true, include: [], exclude: [glob] }).has(path);
   for (const glob of ["*.log", "*.{log,tmp}", "b/", "a/*", "t/a", "/srv/t/a/", "gitignore:///srv/t/a"])
     assert(await spares(glob, "t/a/b/c.log"), glob);
+  const lines = [
+    "- a",
+    "./a",
+    "~/b",
+    "sh:a",
+    "(?i)A",
+    "^a/b$",
+    "\\.log$",
+    "*.{x,log}",
+    "a\\b",
+    "'a'",
+    "a # why",
+    "a\r",
+  ];
+  for (const line of lines) {
+    assert(await spares(`gitignore://${line}`, "t/a/b/c.log"), line);
+    assert(!(await spares(`gitignore://${line}`, "t/other/c.txt")), line);
+  }
   for (const glob of ["/*.log", "./b", "/b/", ".", "!a", "!(a)", "t/", "t/*", "**/t/a", "(?x", "gitignore://x"])
     assert(!(await spares(glob, "t/a/b/c.log")), glob);
 });
@@ -81,4 +105,11 @@ test("the excludes of a tree leave out the same paths from above it and from bel
   };
   assert.deepEqual(await selected("www/api"), ["www/api/keep.log", "www/api/tmp"]);
   assert.deepEqual(await selected(""), ["www/api/keep.log", "www/api/tmp", "a.log", "tmp"]);
+});
+
+test("a line of any length is applied", () => {
+  const deep = `${"directory/".repeat(150)}a`;
+  const matching = [`${deep}*`, `${"**/".repeat(9_000)}a`, `[${"b-c".repeat(9_000)}a]`, `${"*".repeat(9_000)}a`];
+  for (const line of matching) assert(new Gitignore(line).has(deep, false), line.slice(0, 20));
+  for (const line of ["[".repeat(50_000), "?".repeat(50_000)]) assert(!new Gitignore(`${line}*`).has("a", false));
 });

@@ -6,6 +6,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { buffer } from "node:stream/consumers";
 import { after, type TestContext, test } from "node:test";
+import { status } from "@grpc/grpc-js";
 import { FileType } from "@safefile/client";
 import { writeTar } from "../../services/restore/tar/tar-writer.js";
 import { plant } from "../capture/engine/scene.js";
@@ -15,6 +16,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
 import { FakeServer, send } from "./fake-server.js";
+import { fault } from "./fault.js";
 import { runHere } from "./in-process.js";
 
 const cleanup = new Cleanup();
@@ -139,6 +141,18 @@ async function fromFake(t: TestContext, path: string) {
 test("I9: a file that does not match its digest in the stream is read by itself", async (t) => {
   const { code, local } = await fromFake(t, "t/a");
   assert.deepEqual([code, namesIn(`${local}/copy`), fs.readFileSync(`${local}/copy/a`, "utf8")], [0, ["a"], "right"]);
+});
+
+test("a directory whose ACL stays unknown gets a narrower mode, and is counted", async (t) => {
+  const [fake, local] = [await FakeServer.start(Cleanup.of(t)), await tempDir(cleanup)];
+  const directory = { path: "t/d", type: FileType.DIRECTORY, mode: 0o750 };
+  fake.plant("StatFile", (_call, reply) => reply(null, { resolution: {} }));
+  for (const _ of ["t", "t/d"])
+    fake.plant("StatFile", (_call, reply) => reply(fault(status.NOT_FOUND, "PATH_NOT_FOUND", "It has gone.")));
+  fake.plant("ListFiles", (_call, reply) => reply(null, { files: [directory] }));
+  const { code, stderr } = await runHere(["get", "-r", "t", local], { SAFEFILE_ADDRESS: fake.address });
+  assert.match(stderr, /of 1 entry are not copied/);
+  assert.deepEqual([code, fs.statSync(`${local}/d`).mode & 0o777], [0, 0o700]);
 });
 
 test("no name in the stream leads out of the local directory", async (t) => {

@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
+import { collect } from "./fake-server.js";
+import { hash } from "node:crypto";
 import fs from "node:fs";
 import { dirname } from "node:path";
 import { after, test } from "node:test";
+import { CaptureState, sync } from "@safefile/client";
 import { until } from "../../services/model/waiting.js";
 import { libc } from "../../services/volume/native.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -27,10 +30,11 @@ function write(file: string, text = "text"): string {
 }
 const filesIn = (tree: string) => fs.globSync("**/*.*", { cwd: `${volume}/${tree}` }).sort();
 
+const fcntl = libc.func("int fcntl(int fd, int command, int argument)");
+const [F_SETLEASE, F_GETLEASE, F_WRLCK] = [1024, 1025, 1];
+process.on("SIGIO", () => undefined);
+
 test("a file under a kernel lease is waited for, with the writes that its holder has cached", async () => {
-  const fcntl = libc.func("int fcntl(int fd, int command, int argument)");
-  const [F_SETLEASE, F_GETLEASE, F_WRLCK] = [1024, 1025, 1];
-  process.on("SIGIO", () => undefined);
   const underLease = async (file: string, line: string) => {
     const fd = fs.openSync(write(file), "r+");
     assert.equal(fcntl(fd, F_SETLEASE, F_WRLCK), 0);
@@ -49,6 +53,56 @@ test("a file under a kernel lease is waited for, with the writes that its holder
   await underLease(`${volume}/share/d`, "cp share/d copy");
   await underLease(`${dir}/local/e`, `sync ${dir}/local synced`);
   for (const path of ["copy", "synced/e"]) assert.equal(await ends(0, `cat ${path}`), "flushed");
+});
+
+// The kernel would end each of these waits after 45 s.
+test("a cancellation ends the wait for a kernel lease", { timeout: 40_000 }, async (t) => {
+  /** Takes a lease at once, and resolves when another open has asked for it. */
+  const asked = (file: string) => {
+    const fd = fs.openSync(write(file), "r+");
+    t.after(() => fs.closeSync(fd));
+    assert.equal(fcntl(fd, F_SETLEASE, F_WRLCK), 0);
+    return until({ pauseMs: 20, signal: t.signal }, () => fcntl(fd, F_GETLEASE, 0) !== F_WRLCK);
+  };
+  const cancelled = async (file: string, call: (signal: AbortSignal) => Promise<unknown>) => {
+    const stop = new AbortController();
+    await Promise.all([asked(file).then(() => stop.abort()), assert.rejects(call(stop.signal))]);
+  };
+  const [, { captureId }] = await Promise.all([asked(`${volume}/held/a`), client.captures.start("held")]);
+  await client.captures.cancel(captureId);
+  const last = (await collect(client.captures.watch(captureId))).at(-1);
+  assert.equal(last?.progress?.state, CaptureState.CANCELLED);
+
+  await cancelled(`${volume}/held/b`, (signal) => client.write("held/b", "first", { signal }));
+  await ends(0, "lock held/b --wait 20 --run true");
+  await cancelled(`${dir}/held/c`, (signal) => sync(client, `${dir}/held`, "held", { signal }));
+});
+
+test("each call tells a program of foreign excludes, and a restore spares what they were meant for", async () => {
+  await client.write("app/index.html", "");
+  const exclude = [`${volume}/app/uploads`, "gitignore://*.{log,tmp}\n- cache\nplain"];
+  const exported = await client.exportTree("app", { exclude });
+  exported.cancel();
+  const status = (await collect(client.captures.status("app", { exclude }))).at(-1)?.event;
+  const told = [
+    exported.excludeWarnings,
+    status?.case === "summary" ? status.value.excludeWarnings : [],
+    (await client.captures.run("app", { exclude })).excludeWarnings,
+    (await client.snapshots.create("app", "app", { exclude })).warnings,
+  ];
+  const kept = ["a.log", "cache/b.bin", "uploads/c.jpg"];
+  for (const name of [...kept, "extra.txt"]) write(`${volume}/app/${name}`);
+  const started = await client.startRestore("app", {
+    asOf: { snapshot: "app" },
+    tree: true,
+    deleteExtra: true,
+    exclude,
+  });
+  await assert.rejects(client.waitForRestore(started.restoreId));
+  assert.deepEqual(filesIn("app"), [...kept, "index.html"].sort());
+  told.push(started.restore!.warnings, (await client.captures.schedule("app", 3_600_000, { exclude })).excludeWarnings);
+  for (const warnings of told) assert.match(warnings.join("\n"), /^.*write \/uploads.\n.*braces.*\n.*rsync.*$/);
+  assert.match((await client.captures.checkExcludes("", exclude)).join(), /braces.*write "\/app\/uploads"/);
 });
 
 test("a restore and an undo do not delete what an exclude was meant to spare", async () => {
@@ -73,7 +127,9 @@ test("a restore and an undo do not delete what an exclude was meant to spare", a
 });
 
 test("a long .gitignore serves a snapshot, a restore and a schedule with many restore points", async () => {
-  const lines = Array.from({ length: 2_000 }, (_, at) => `/translations/english/part-${at}.*`).join("\n");
+  // These 650 KB compress to 300 KB, and all snapshots together have 512 KiB for their other fields.
+  const digests = Array.from({ length: 16_000 }, (_, at) => hash("sha1", String(at)));
+  const lines = [...digests, `/${"**/".repeat(500)}part-1999.*`].join("\n");
   const flag = `--exclude-from ${write(`${dir}/.gitignore`, lines)}`;
   const kept = ["a.txt", "translations/english/part-1999.ini"];
   for (const name of kept) write(`${volume}/long/${name}`);
@@ -82,6 +138,9 @@ test("a long .gitignore serves a snapshot, a restore and a schedule with many re
   assert.doesNotMatch(await ends(0, "ls -r long --snapshot long"), /1999/);
   await ends(0, "restore long --snapshot long --delete-extra");
   assert.deepEqual(filesIn("long"), kept);
+  for (let at = 0; at < 3; at++)
+    await client.snapshots.create("long", `long${at}`, { exclude: [`gitignore://${lines}`] });
+  assert((await ends(0, "--json snapshot list long")).length < 10_000);
   await ends(0, `capture long --every 1h --keep-last 50 ${flag}`);
   await assert.rejects(client.captures.checkExcludes("long", ["deflated://damaged"]), { reason: "ARGUMENT_INVALID" });
 });

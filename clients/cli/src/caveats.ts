@@ -1,8 +1,10 @@
 /** What people must hear of a result, whichever command prints it. Programs find the same in its document. */
+
+import { type Uncopied, uncopiedNotes } from "@safefile/client/internal/sync/uncopied";
 import { shownName } from "./names.js";
 import { unsteadyLines } from "./unsteady.js";
 
-export interface Caveats {
+export interface Caveats extends Uncopied {
   readonly ownersNotKept?: number;
   readonly attributesNotKept?: number;
   readonly modesWidened?: number;
@@ -61,6 +63,7 @@ export function caveatsOf(document: Caveats): string[] {
       "directories did not get their times:",
       `only the owner of a directory, or root, can set that${undated.length > 0 ? ` (${undated.join(", ")})` : ""}`,
     ),
+    ...uncopiedNotes(document).map((note) => `safefile: ${note}`),
     ...(document.limitedByOlderReplica ? [LIMITED] : []),
     ...(typeof revision === "object" && revision?.unsteady ? unsteadyLines([revision.path]) : []),
   ];

@@ -1,8 +1,9 @@
 import { type IsExcluded, NONE_EXCLUDED } from "@safefile/client/internal/sync/excluded";
-import { Gitignore, isTooLong } from "#services/model/gitignore.js";
+import { whyForeign } from "#services/model/foreign-excludes.js";
+import { Gitignore } from "#services/model/gitignore.js";
 import { comparable, rawTextOf, spelled } from "#services/model/spelling.js";
 import { CliError, EXIT } from "./failure.js";
-import { fromHostPath, type PatternRoot, whyForeign } from "./foreign-patterns.js";
+import { fromHostPath, type PatternRoot } from "./host-patterns.js";
 import { readContent } from "./local-content.js";
 import { sourceName } from "./local-source.js";
 import type { Output } from "./output.js";
@@ -82,13 +83,7 @@ export async function patternsOf(
       options.map((line) => [line]),
       warn,
     ),
-  ]
-    .map((each) => (isWellFormed(each) ? each.normalize("NFC") : spelled(each)))
-    .filter((each) => {
-      if (isTooLong(each))
-        (flags.delete || flags.deleteExtra ? refuse : warn)(`${each.slice(0, 60)}… is too long to apply`);
-      return !isTooLong(each);
-    });
+  ].map((each) => (isWellFormed(each) ? each.normalize("NFC") : spelled(each)));
 }
 
 const isWellFormed = (text: string): boolean => !/\p{Surrogate}/u.test(text);

@@ -1,13 +1,13 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Download } from "@safefile/client";
-import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { unspelled } from "#services/model/spelling.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import type { PointFlags } from "./commands/point.js";
 import { noteRelease } from "./deployed-path.js";
 import { CliError, EXIT } from "./failure.js";
 import { attributesOf } from "./get/entry.js";
+import { Losses } from "./get/losses.js";
 import { getTree, type TreeOptions } from "./get/tree.js";
 import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { onDisk, shownName } from "./names.js";
@@ -63,7 +63,8 @@ async function getFile(
     return await getFile(context, noteRelease(context, from, download.file.releasePath), into, target, options);
   }
   const progress = new Progress(output, baseName(from), context.progress);
-  const { mode, isStripped, mtimeNs } = attributesOf(download);
+  const attributes = attributesOf(download);
+  const { mode, mtimeNs } = attributes;
   const bytesTotal = download.sizeBytes;
   let bytesDone = 0;
   try {
@@ -80,8 +81,8 @@ async function getFile(
   const { file, revision: stored } = download;
   const about = file ? { file: fileDocument(file) } : stored ? { revision: revisionDocument(stored) } : {};
   const rights = target.kind === "file" ? `, mode ${modeText(mode)}` : "";
-  await output.result({ local: into, ...about }, `${shownName(into)}: ${sizeText(bytesTotal)}${rights}`);
-  if (isStripped && target.kind === "file") output.note(`safefile: ${attributesNote(1)}`);
+  const uncopied = target.kind === "file" && new Losses(download.defaultOwnership).add(attributes).counts;
+  await output.result({ local: into, ...about, ...uncopied }, `${shownName(into)}: ${sizeText(bytesTotal)}${rights}`);
   if (file?.unsteady) output.note(unsteadyLines([file.path]).join());
 }
 

@@ -109,6 +109,7 @@ export class PutReport {
           operationIds: this.operationIds,
         },
         ...ownersDocument(this.#caveats),
+        ...this.tree.uncopied,
         ...(this.#modesWidened > 0 && { modesWidened: this.#modesWidened }),
         ...(this.isDryRun && { dryRun: true }),
       },

@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { isReason, SyncError } from "@safefile/client";
 import { composedIn } from "@safefile/client/internal/sync/composed-names";
-import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { LocalChangeError } from "@safefile/client/internal/sync/local-change";
 import { type LocalFile, type LocalLink, type LocalTree, walkLocal } from "@safefile/client/internal/sync/local-tree";
 import { readFiles, wentAway } from "@safefile/client/internal/sync/source-tree";
@@ -36,7 +35,6 @@ export async function putTree(
   const report = new PutReport(context, tree, options.dryRun ?? false);
   for (const entry of [...tree.leftOut, ...tree.vanished.map(wentAway)]) await report.leaveOut(entry);
   for (const { path, reason } of tree.skipped) output.note(`safefile: ${path}: skipped: ${reason}`);
-  if (tree.stripped > 0) output.note(`safefile: ${attributesNote(tree.stripped)}`);
   await new TreePut(context, tree, target, options, report).run(local);
 }
 

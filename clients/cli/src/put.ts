@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
-import { mkdtemp, rm, stat, writeFile } from "node:fs/promises";
+import { mkdtemp, realpath, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { attributesNote, plainModesOf } from "@safefile/client/internal/sync/local-attributes";
+import { localAttributesOf } from "@safefile/client/internal/sync/local-attributes";
 import { fileOf } from "@safefile/client/internal/sync/local-tree";
-import { spelled } from "#services/model/spelling.js";
+import type { Uncopied } from "@safefile/client/internal/sync/uncopied";
+import { rawTextOf, spelled } from "#services/model/spelling.js";
 import { changedLine, changeOptions } from "./change.js";
 import { baseName, type CommandContext, filePath, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -40,9 +41,10 @@ export async function put(context: CommandContext, local: string, target: string
     : target;
   if (!found.isFile()) return putPiped(context, local, filePath(into), options);
   const file = fileOf(local, filePath(into), found);
-  const plainMode = (await plainModesOf([file], context.signal)).get(local);
-  await putFile(context, { ...file, mode: plainMode ?? file.mode }, options);
-  if (plainMode !== undefined) context.output.note(`safefile: ${attributesNote(1)}`);
+  // The attributes are those of the file behind a link. A deleted file behind /dev/fd has no real path.
+  const real = await realpath(onDisk(local), "buffer").then(rawTextOf, () => local);
+  const { plainModes, uncopied } = await localAttributesOf([{ ...file, local: real }], context.signal);
+  await putFile(context, { ...file, mode: plainModes.get(real) ?? file.mode }, options, uncopied);
 }
 
 /** `put --run COMMAND PATH` */
@@ -102,7 +104,12 @@ async function putSpooled(
   }
 }
 
-async function putFile(context: CommandContext, file: SentFile, options: PutOptions): Promise<void> {
+async function putFile(
+  context: CommandContext,
+  file: SentFile,
+  options: PutOptions,
+  uncopied?: Uncopied,
+): Promise<void> {
   const { output } = context;
   const long = file.sizeBytes > WRITE_BYTES_MAX;
   const progress = long ? new Progress(output, baseName(file.relative), context.progress) : undefined;
@@ -116,11 +123,11 @@ async function putFile(context: CommandContext, file: SentFile, options: PutOpti
     (bytesDone) => void progress?.update({ ...totals, filesDone: bytesDone === file.sizeBytes ? 1 : 0, bytesDone }),
   ).finally(() => progress?.stop());
   if (result === undefined) {
-    const document = { path: file.relative, unchanged: true, sha256 };
+    const document = { path: file.relative, unchanged: true, sha256, ...uncopied };
     await output.result(document, `${file.relative} is unchanged`);
   } else
     await output.result(
-      { ...resultDocument(result), ...widenedDocument(result, options), ...resumed },
+      { ...resultDocument(result), ...widenedDocument(result, options), ...resumed, ...uncopied },
       changedLine(file.relative, result),
     );
 }

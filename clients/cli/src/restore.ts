@@ -15,7 +15,7 @@ import { Reasons } from "./reasons.js";
 import { confirmDrops, proposeMakeRoom, roomLines } from "./restore-room.js";
 import { checkComplete, checkFinished, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
-import { treeExcludes } from "./tree-excludes.js";
+import { treeExcludes, withoutRepeats } from "./tree-excludes.js";
 
 export interface RestoreFlags extends PointFlags {
   readonly tree?: boolean;
@@ -123,7 +123,7 @@ async function showStarted(
   flags: Pick<RestoreFlags, "dryRun" | "watch">,
 ): Promise<void> {
   const { output } = context;
-  for (const warning of started?.warnings ?? []) output.doubt(started?.request?.path ?? "", warning);
+  for (const warning of withoutRepeats(started?.warnings)) output.doubt(started?.request?.path ?? "", warning);
   if (!flags.watch) {
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(

@@ -5,7 +5,7 @@ import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { Progress } from "./progress.js";
 import { nameOf, sizeText, timeText } from "./shown.js";
-import { excludeText, noteStored, treeExcludes } from "./tree-excludes.js";
+import { excludeText, noteStored, treeExcludes, withoutRepeats } from "./tree-excludes.js";
 import { unsteadyLines } from "./unsteady.js";
 
 const ROLES: Readonly<Partial<Record<SnapshotRole, string>>> = {
@@ -63,7 +63,7 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
       ...(limitedByOlderReplica && { limitedByOlderReplica }),
     },
     ...leftOut.map(({ path, problem }) => `left out: ${shownName(path)} ${problem}`),
-    ...warnings,
+    ...withoutRepeats(warnings),
     ...unsteadyLines(unsteadyPaths, snapshot.unsteadyCount),
     `${replayed ? "an earlier call made" : "made"} the snapshot ${name} of ${treeOf(snapshot)}${expiry}${capture && !replayed ? captured : ""}`,
   );

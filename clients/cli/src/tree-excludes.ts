@@ -1,13 +1,12 @@
 /** The excludes of the commands whose tree the service walks: capture, status, snapshot, restore, undo and export. */
 import { SafefileError } from "@safefile/client";
+import { GITIGNORE, splitExclude } from "#services/model/exclude.js";
+import { isExcludeWarning } from "#services/model/foreign-excludes.js";
 import type { CommandContext } from "./command-context.js";
 import { type ExcludeFlags, hostPathAdvice, patternsOf } from "./excludes.js";
 import { CliError, EXIT } from "./failure.js";
-import { fromHostPath } from "./foreign-patterns.js";
+import { fromHostPath } from "./host-patterns.js";
 import { shellWord, shownName } from "./names.js";
-
-/** Begins an entry of `exclude` that has the lines of a .gitignore. */
-const GITIGNORE = "gitignore://";
 
 /** The entries of `exclude` for the lines of a .gitignore. */
 export const gitignoreOf = (patterns: readonly string[]): string[] =>
@@ -34,9 +33,13 @@ export async function treeExcludes(
     if (error.status === "UNAVAILABLE" || error.status === "DEADLINE_EXCEEDED") throw error;
     return error.status === "RESOURCE_EXHAUSTED" ? ["The replica is too busy to try the excludes."] : [];
   });
-  for (const warning of warnings) output.doubt(path, `Warning: ${warning}`);
+  for (const warning of withoutRepeats(warnings)) output.doubt(path, `Warning: ${warning}`);
   return exclude;
 }
+
+/** Without the warnings on the text of excludes: `treeExcludes` names the same ones, with their files and lines. */
+export const withoutRepeats = (warnings: readonly string[] = []): string[] =>
+  warnings.filter((each) => !isExcludeWarning(each));
 
 /** The flags again, for a command that a person may paste. */
 export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): string =>
@@ -47,16 +50,18 @@ export const excludeWords = ({ exclude = [], excludeFrom = [] }: ExcludeFlags): 
 
 /** Nobody must take a path for stored that a schedule has left out. `used` are the excludes that the service has used. */
 export function noteStored({ output }: CommandContext, used: readonly string[], asked: readonly string[]): void {
-  const stored = used.filter((each) => !asked.includes(each));
+  const stored = used.slice(asked.length);
   if (stored.length > 0) output.note(`It leaves out what a schedule excludes: ${stored.map(excludeText).join(", ")}.`);
 }
 
 /** An entry of `exclude` in a few words. `--json` has all of it. */
 export function excludeText(entry: string): string {
-  const [, tree, rest = entry] = /^in:\/(.*?)\/\/(.*)$/s.exec(entry) ?? [];
+  const { tree, body: rest } = splitExclude(entry);
   const lines = rest.split("\n").length;
   const what = rest.startsWith(GITIGNORE)
     ? `${lines} ${lines === 1 ? "pattern" : "patterns"} of a file`
-    : shellWord(rest);
+    : rest.startsWith("sha256://")
+      ? "the patterns of a long file"
+      : shellWord(rest);
   return tree === undefined ? what : `${what} in ${shownName(tree || ".")}`;
 }

@@ -2,7 +2,7 @@ import { Readable } from "node:stream";
 import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
 import { Arrival, arrived, type ContentPart } from "./arrival.js";
 import { cancelled, isServiceError } from "./channel.js";
-import type { FileInfo, Revision } from "./gen/safefile/v1/common_pb.js";
+import type { FileInfo, Ownership, Revision } from "./gen/safefile/v1/common_pb.js";
 import { IdleTimer } from "./idle-timer.js";
 import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
@@ -69,6 +69,21 @@ export class Download implements AsyncIterable<Uint8Array> {
   /** What an export has left out, and why. */
   get warnings(): readonly string[] {
     return this.#arrival.header.warnings;
+  }
+
+  /** For an export: the excludes that do not mean what they seem to. */
+  get excludeWarnings(): readonly string[] {
+    return this.#arrival.header.excludeWarnings;
+  }
+
+  /** The owner and the label of `revision`. */
+  get revisionOwnership(): Ownership | undefined {
+    return this.#arrival.header.revisionOwnership;
+  }
+
+  /** The owner and the label that new files of the service get. */
+  get defaultOwnership(): Ownership | undefined {
+    return this.#arrival.header.defaultOwnership;
   }
 
   /** For the past: one line about the whole answer, such as that it has the state of an earlier capture. Often empty. */

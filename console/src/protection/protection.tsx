@@ -33,7 +33,16 @@ const STATES = new Map<EntryState, readonly [string, Tone]>([
 
 /** An entry may have the lines of a .gitignore. */
 const excludeText = (exclude: readonly string[]): string =>
-  visible(exclude.flatMap((each) => each.replace("gitignore://", "").split("\n")).join(", "));
+  visible(
+    exclude
+      .flatMap((each) =>
+        each
+          .replace("gitignore://", "")
+          .replace(/sha256:\/\/\w+$/, "a long .gitignore")
+          .split("\n"),
+      )
+      .join(", "),
+  );
 
 /** What no revision holds: entries without history, and what other programs have changed or deleted. */
 export function Protection({ path }: { path: string }) {

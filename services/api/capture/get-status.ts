@@ -20,6 +20,7 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const { path: tree, exclude: asked } = await readTree(on, request);
     const exclude = await on.schedules.withStored(tree, asked);
     const storedExclude = shownExcludes(exclude.slice(asked.length), rights);
+    const excludeWarnings = await on.excludeCheck.warningsOfText(tree, asked);
     const entriesMax = request.entriesMax || Number.POSITIVE_INFINITY;
     // The comparison is of use also when the record of a scheduled capture is damaged. The tree is not safe then.
     const coverage = await schedulesFor(on, rights)
@@ -36,7 +37,15 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
           directoriesUnrestorable: BigInt(outlook.directoriesUnrestorable),
           restoreWarnings: [...outlook.warnings],
         };
-        const value = { ...toCounts(summary), ...judged, ...restorable, room: toRoom(room), gone, storedExclude };
+        const value = {
+          ...toCounts(summary),
+          ...judged,
+          ...restorable,
+          room: toRoom(room),
+          gone,
+          storedExclude,
+          excludeWarnings,
+        };
         yield { event: { case: "summary", value } };
       } else yield { event: toEvent(event) };
     }

@@ -6,7 +6,7 @@ import { CAPTURES, type CaptureRequest, type CaptureView, type JobProgress, NO_C
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
-import { parseExclude, plainExclude } from "../../model/exclude.js";
+import { abridgedExclude, splitExclude } from "../../model/exclude.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toCompletion, toJobFields } from "../jobs.js";
@@ -19,8 +19,8 @@ export const captureFollowedBy =
 
 /** Without the excludes of a schedule further up, unless the caller may see that. */
 export const shownExcludes = (exclude: readonly string[], rights: Rights): string[] =>
-  exclude.map(plainExclude).filter((entry) => {
-    const { tree } = parseExclude(entry);
+  exclude.map(abridgedExclude).filter((entry) => {
+    const { tree } = splitExclude(entry);
     return tree === undefined || rights.mayReadAll(tree);
   });
 
@@ -61,6 +61,7 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
     unsteadyPaths: status.unsteadyPaths?.filter((each) => rights.mayRead(each)),
     ...toJobFields({ job, status }, rights),
     scheduled: isScheduled,
+    excludeWarnings: job.request.excludeWarnings ?? [],
   });
 }
 
@@ -71,10 +72,11 @@ export const toListed = (volume: string, { job, status }: CaptureView, rights: R
 export const toSchedule = ({ request, intervalMs, updateTimeMs }: Schedule, lastCapture?: v1.Capture) =>
   create(v1.CaptureScheduleSchema, {
     path: request.path,
-    exclude: request.exclude.map(plainExclude),
+    exclude: request.exclude.map(abridgedExclude),
     interval: durationFromMs(intervalMs),
     identity: request.identity,
     updateTime: timestampFromMs(updateTimeMs),
     lastCapture,
     keep: request.keep,
+    excludeWarnings: request.excludeWarnings ?? [],
   });

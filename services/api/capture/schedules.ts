@@ -2,6 +2,7 @@ import { durationMs } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
 import type { RestorePoints } from "#gen/capture_service_pb.js";
 import { isPlainGlob } from "../../model/exclude.js";
+import { withoutLongLists } from "../../model/long-excludes.js";
 import { KEEP_RULES, type Keep, pointsMaxOf } from "../../model/restore-points.js";
 import { deploymentOf } from "../../read/query/link-above.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
@@ -9,6 +10,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
+import { admitLongLists } from "./long-lists.js";
 import { toSchedule } from "./messages.js";
 import { readTree } from "./tree.js";
 
@@ -26,16 +28,26 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     const intervalMs = sent.interval ? durationMs(sent.interval) : 0;
     if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
       refuse("interval", "must be from 1 second to 7 days");
-    if (Buffer.byteLength(tree.exclude.join("")) > GLOB_BYTES_MAX)
+    if (Buffer.byteLength(withoutLongLists(tree.exclude).join("")) > GLOB_BYTES_MAX)
       refuse("exclude", `must have at most ${GLOB_BYTES_MAX} bytes in all`);
     const keep = readKeep(sent.keep);
+    await admitLongLists(on, tree);
+    const excludeWarnings = await on.excludeCheck.warningsOfText(path, tree.exclude);
     on.mutations.enter();
     await admitNames(on.history, [tree.path], signal);
     // An older replica would capture without the restore points, and refuse the lines of a .gitignore.
     if (keep || !tree.exclude.every(isPlainGlob))
       await on.history.requireExactTrees("A schedule with restore points or a .gitignore", signal);
     signal.throwIfAborted();
-    const request = { ...tree, identity: caller.identity, labels: {}, isScheduled: true, scheduleId: ulid(), keep };
+    const request = {
+      ...tree,
+      excludeWarnings,
+      identity: caller.identity,
+      labels: {},
+      isScheduled: true,
+      scheduleId: ulid(),
+      keep,
+    };
     const schedule = { request, intervalMs, updateTimeMs: Date.now() };
     await on.schedules.set(schedule);
     return { schedule: toSchedule(schedule) };

@@ -3,6 +3,7 @@ import type { ApiDependencies } from "../dependencies.js";
 import { inServedRelease } from "../deployed/resolution.js";
 import { canonicalDirectory, checkLabels, checkRequestId } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
+import { admitLongLists } from "./long-lists.js";
 import { toCapture } from "./messages.js";
 import { readTree } from "./tree.js";
 
@@ -14,11 +15,13 @@ export const startCapture =
     const labels = checkLabels(sent.labels, "labels");
     const asked = { ...(await readTree(on, await inServedRelease(on, sent, context))), labels };
     const exclude = await on.schedules.withStored(asked.path, asked.exclude);
+    await admitLongLists(on, asked);
+    const excludeWarnings = await on.excludeCheck.warningsOfText(asked.path, asked.exclude);
     on.mutations.enter();
     await admitNames(on.history, [asked.path], signal);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();
-    const request = { ...asked, exclude, identity: caller.identity };
+    const request = { ...asked, exclude, excludeWarnings, identity: caller.identity };
     const view = await on.captureJobs.start(
       // With the named path, a repeat finds its job also after a deploy.
       { request, asked: { ...asked, path: canonicalDirectory(sent.path) }, requestId, traceId, groups: caller.groups },

@@ -116,7 +116,8 @@ export class AdoptFile {
       return result;
     }
     if (found.type === "symlink") {
-      const source = { from: "link" as const, target: await linkOf(entry, shown), origin: shown };
+      const attributes = await entry.extended();
+      const source = { from: "link" as const, target: await linkOf(entry, shown), origin: shown, attributes };
       const result = await make({ kind: "COPY", source, mode: undefined, mtimeNs: found.mtimeNs, owner: found.owner });
       if (!result.validatedOnly) await this.removeFile(adoption, found, result);
       return result;

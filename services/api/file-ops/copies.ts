@@ -33,8 +33,13 @@ export class Copies {
     // Throws the error for a symlink in the way, if there is one.
     if (!live) await this.files.stat(path);
     if (!live) throw new PathNotFoundError({ path });
+    // The attributes of a live link are read when its copy is staged.
     if (live.link && live.owner)
-      return { content: undefined, attributes: linkContent(live.link, live.owner), read: () => empty() };
+      return {
+        content: undefined,
+        attributes: linkContent(live.link, live.owner, { systemXattrs: undefined }),
+        read: () => empty(),
+      };
     if (live.type !== "file") throw new PathNotPlainError({ path, what: live.type });
     return live.revision > 0 ? this.revision(path, live.revision) : undefined;
   }

@@ -18,7 +18,8 @@ export const statFile =
     const info = verify ? await files.verified(found) : found;
     if (!info) throw new PathNotFoundError({ path });
     const shown = info.type === "directory" ? await files.attributesOfDirectory(info) : found;
-    return { file: toFileInfo(volumeName, { xattrs: shown?.xattrs, plainMode: shown?.plainMode, ...info }) };
+    const { xattrs, plainMode, selinuxType } = shown ?? {};
+    return { file: toFileInfo(volumeName, { xattrs, plainMode, selinuxType, ...info }) };
   };
 
 const toResolution = (resolution: Resolution) => ({

@@ -10,6 +10,7 @@ import {
 } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import { deflatedExclude, isPlainGlob, LINES_BYTES_MAX, parseExclude, plainExclude } from "../../model/exclude.js";
+import { withoutLongLists } from "../../model/long-excludes.js";
 import type { LeaseId } from "../../model/operation.js";
 import { isConditional, type Precondition } from "../../model/operation-request.js";
 import { type FilePath, problemOfPath, spellingOf } from "../../model/path.js";
@@ -163,20 +164,24 @@ export const canonicalDirectory = (text: string, field = "path"): FilePath | "" 
 
 const GLOBS_MAX = 100;
 const GLOB_LENGTH_MAX = 1024;
-/** As they are stored: plain, or compressed and in base64. */
+/** Longer lines of a .gitignore are stored compressed. */
 const GITIGNORE_BYTES_MAX = 16 * 1024;
 
 /** Returns the entries as they are stored. */
 export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
-  const [plain, others] = [globs.filter(isPlainGlob), globs.filter((each) => !isPlainGlob(each))];
   const bytesOf = (entries: readonly string[]): number => Buffer.byteLength(entries.join(""));
-  const tooLong = `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore, which compress to 12 KiB`;
-  if (bytesOf(others.map(plainExclude)) > LINES_BYTES_MAX) refuse(field, tooLong);
+  const plain: string[] = [];
+  const others: string[] = [];
+  for (const entry of globs) {
+    (isPlainGlob(entry) ? plain : others).push(plainExclude(entry));
+    if (bytesOf(others) > LINES_BYTES_MAX)
+      refuse(field, `must have at most ${LINES_BYTES_MAX} bytes of patterns of a .gitignore`);
+  }
   // Version 0.4.0 cannot read the short form, so only lists that it refuses get it.
-  const isLong = bytesOf(others) > GITIGNORE_BYTES_MAX;
-  const stored = isLong ? globs.map(deflatedExclude) : globs;
-  if (bytesOf(stored) - bytesOf(plain) > GITIGNORE_BYTES_MAX) refuse(field, tooLong);
+  const stored = globs.map(bytesOf(others) > GITIGNORE_BYTES_MAX ? deflatedExclude : plainExclude);
+  if (bytesOf(withoutLongLists(stored)) - bytesOf(plain) > GITIGNORE_BYTES_MAX)
+    refuse(field, `must have at most ${GITIGNORE_BYTES_MAX} bytes of globs that count from other trees`);
   const texts = [...plain, ...others.map(parseExclude).flatMap(({ isGitignore, text }) => (isGitignore ? [] : text))];
   if (texts.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
     refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);

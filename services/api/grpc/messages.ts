@@ -53,6 +53,7 @@ export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo =>
     externallyChanged: info.externallyChanged,
     xattrs: info.xattrs ?? {},
     plainMode: info.plainMode,
+    selinuxType: info.selinuxType,
     unsteady: info.isUnsteady ?? false,
     hardLinkId: info.hardLinkId ?? "",
     ...info.owner,

@@ -39,6 +39,7 @@ export function hide({ file, revision }: Made, rights: Rights): void {
   }
   if (!file) return;
   file.xattrs = {};
+  delete file.selinuxType;
   delete file.uid;
   delete file.gid;
 }

@@ -4,7 +4,7 @@ import { toFileInfo } from "../grpc/messages.js";
 
 /** An entry of the past for a list, which has no extended attributes. */
 export function toListed(volume: string, { file, isDated }: Entry): FileInfo {
-  const message = toFileInfo(volume, { ...file, xattrs: undefined, plainMode: undefined });
+  const message = toFileInfo(volume, { ...file, xattrs: undefined, plainMode: undefined, selinuxType: undefined });
   if (!isDated) delete message.updateTime;
   return message;
 }

@@ -29,6 +29,7 @@ export const statPast =
     const shown = entry.file.type === "file" ? shownAttributesOf(await sideOf(past, entry)) : entry.file;
     file.xattrs = shown.xattrs ?? {};
     if (shown.plainMode !== undefined) file.plainMode = shown.plainMode;
+    if (shown.selinuxType) file.selinuxType = shown.selinuxType;
     return { file, note: entry.note ?? "", pointNote: entry.pointNote };
   };
 

@@ -16,6 +16,7 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const path = found?.path ? canonicalDirectory(redirected(request, { path: found.path }, context).path) : named;
     const include = await checkGlobs(request.include, "include");
     const exclude = await checkGlobs(request.exclude, "exclude");
+    const excludeWarnings = await dependencies.excludeCheck.warningsOfText(path, exclude);
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();
     try {
@@ -27,7 +28,7 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
       const { allowIncomplete } = request;
       using drawn = drawFor(rights.permit(caller), "exports");
       const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, onSize: drawn.resize };
-      yield* reading.archive(named, await exports.open(wanted, signal), { signal });
+      yield* reading.archive(named, await exports.open(wanted, signal), { signal }, excludeWarnings);
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

@@ -92,10 +92,12 @@ async function readResolved(on: ApiDependencies, sent: StartRestoreRequest, cont
   const { snapshot } = read;
   const warnings = snapshot ? await linkWarnings(on, snapshot, context.rights) : [];
   if (warning) warnings.push(warning);
+  const { hostRoot } = on.excludeCheck;
+  warnings.push(...(await on.excludeCheck.warningsOfText(read.path, read.exclude)));
   if (snapshot && (await suspectsFor(on, context.rights))(snapshot))
     warnings.push(`The snapshot ${snapshot.name} may hold the damage of an alarm.`);
   // An alarm for the loss of the link is cured by the link alone.
-  return { ...read, switchTo, warnings, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
+  return { ...read, switchTo, warnings, hostRoot, ...(snapshot?.role?.is !== "good state" && { missingRelease }) };
 }
 
 async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {

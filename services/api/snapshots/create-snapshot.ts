@@ -7,6 +7,7 @@ import type { Snapshot } from "../../model/snapshot.js";
 import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
 import { admitNames } from "../../write/pipeline/new-names.js";
+import { admitLongLists } from "../capture/long-lists.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkGlobs, checkRequestId, checkVolume, readLockId, refuse } from "../grpc/fields.js";
 import { checkSnapshotName } from "../grpc/point.js";
@@ -26,11 +27,13 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const asked = await readWish(request, context.caller.identity);
     const wish = { ...asked, exclude: await dependencies.schedules.withStored(asked.path, asked.exclude) };
     const underLock = readLockId(request.lockId, "lock_id");
+    await admitLongLists(dependencies, asked);
+    const ofExcludes = await dependencies.excludeCheck.warningsOfText(asked.path, asked.exclude);
     mutations.enter();
     const permit = context.rights.permit(context.caller);
     const shown = async (made: Snapshot) => ({
       snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),
-      warnings: await linkWarnings(dependencies, made, context.rights),
+      warnings: [...(await linkWarnings(dependencies, made, context.rights)), ...ofExcludes],
     });
     const earlier = await history.snapshotting.earlier(wish, permit);
     if (earlier) context.audit?.repeats();

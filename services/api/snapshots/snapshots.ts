@@ -1,3 +1,4 @@
+import { longListOf, plainExclude } from "../../model/exclude.js";
 import { isWithin } from "../../model/path.js";
 import { shownOf } from "../../model/release.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -25,7 +26,10 @@ export const snapshotHandlers = (on: ApiDependencies): Services["snapshots"] => 
   async getSnapshot({ volume, name }, { rights }) {
     checkVolume(volume, on.volumeName);
     const snapshot = await findSnapshot(name, "name", rights, on.history);
-    return { snapshot: toSnapshot(snapshot, rights, await suspectsFor(on, rights)) };
+    // One long .gitignore fits into the answer.
+    const long = snapshot.exclude.findIndex(longListOf);
+    const exclude = snapshot.exclude.map((entry, at) => (at === long ? plainExclude(entry) : entry));
+    return { snapshot: toSnapshot({ ...snapshot, exclude }, rights, await suspectsFor(on, rights)) };
   },
 
   async listSnapshots({ volume, path }, { rights }) {

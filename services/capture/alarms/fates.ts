@@ -3,6 +3,7 @@ import { isClaimed } from "../../history/manifest/tree-claim.js";
 import { sameBytes } from "../../model/content.js";
 import type { Damage } from "../../model/damage.js";
 import { eachOf } from "../../model/each.js";
+import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
 import { fingerprintOf } from "../../model/fingerprints.js";
 import { linkContent } from "../../model/link.js";
 import type { FilePath } from "../../model/path.js";
@@ -101,7 +102,8 @@ export class Fates {
       const looked = looks[at];
       if (looked?.is !== "entry") return false;
       const { stat, bytes } = looked;
-      if (stat.type === "symlink" && bytes) return sameBytes(linkContent(bytes, stat.owner).sha256, head.sha256);
+      if (stat.type === "symlink" && bytes)
+        return sameBytes(linkContent(bytes, stat.owner, NO_ATTRIBUTES).sha256, head.sha256);
       return !walked && stat.sizeBytes === head.sizeBytes;
     };
     const there = new Set(doubtful.filter(isThere));

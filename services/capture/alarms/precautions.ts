@@ -4,6 +4,7 @@ import type { History } from "../../history/history.js";
 import { newestState } from "../../history/snapshots/captured-states.js";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { excludesFor } from "../../model/exclude.js";
+import { storedBytesOf } from "../../model/long-excludes.js";
 import { isBelow, isWithin } from "../../model/path.js";
 import { datedName, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
@@ -54,8 +55,6 @@ async function lastWhole(history: History, { path, exclude }: Scope) {
   return newestState(asWide, path) ?? newestState(seeing, path);
 }
 
-const bytesOf = (snapshot: Snapshot): number => Buffer.byteLength(JSON.stringify(snapshot));
-
 /**
  * For the swap that adds the last one. If its tree has too many, the second goes: the first has all that was before it,
  * and the last ones lose least. If the volume has too much, the largest go, so long excludes crowd out no others.
@@ -65,7 +64,7 @@ export function withinLimit(all: All, tree: string): All {
   const gone = new Set(own.length > OF_TREE_MAX ? own.slice(1, 2) : []);
   const others = all.slice(0, -1).filter(({ role }) => role?.is === "precaution");
   let leftBytes = BYTES_MAX;
-  const sized = others.reverse().map((each) => ({ each, sizeBytes: bytesOf(each) }));
+  const sized = others.reverse().map((each) => ({ each, sizeBytes: storedBytesOf(each) }));
   for (const { each, sizeBytes } of sized.sort((left, right) => left.sizeBytes - right.sizeBytes)) {
     leftBytes -= sizeBytes;
     if (leftBytes < 0) gone.add(each);

@@ -21,7 +21,7 @@ export function contentOf({ looked, hardLink }: Item): Content | undefined {
   const { stat, extended, sha256, bytes, isUnsteady } = looked;
   if (stat.type === "directory") return undefined;
   const { sizeBytes, owner } = stat;
-  if (!sha256) return linkContent(bytes as Uint8Array, owner);
+  if (!sha256) return linkContent(bytes as Uint8Array, owner, extended);
   const body = bytes ? { inline: bytes } : { object: "" };
   return {
     sha256,

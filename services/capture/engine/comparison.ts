@@ -5,9 +5,9 @@ import { claimAt } from "../../history/manifest/tree-claim.js";
 import { BATCH } from "../../model/batches.js";
 import { sameBytes } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
-import { metadataOf, recordsAllOf, sameDirectoryRights, sameMetadata, sameOwner } from "../../model/file-metadata.js";
+import { metadataOf, recordsAllOf, sameDirectoryRights, sameMetadata } from "../../model/file-metadata.js";
 import { hardLinkOf } from "../../model/hard-link.js";
-import { sameTarget } from "../../model/link.js";
+import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { onlyPath, type PathChange } from "../../model/record.js";
 import { hasAnyXattr } from "../../model/xattrs.js";
 import { membersOf, statMember, touchMember } from "../../storage/journal/members.js";
@@ -285,6 +285,6 @@ function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange
   const { stat, rights, extended, bytes } = entry;
   if (!content)
     return stat.mode === directoryMode && !!rights && !!directoryRights && sameDirectoryRights(rights, directoryRights);
-  if (content.link) return sameOwner(content.owner, stat.owner) && sameTarget(content.link, bytes);
+  if (content.link) return sameLinkMetadata(content, stat.owner, extended) && sameTarget(content.link, bytes);
   return sameMetadata(content, metadataOf(stat, extended));
 }

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { CapturedTree } from "../../model/captured-state.js";
 import { checkedText, withChecksum } from "../../model/checksummed.js";
+import { withExpandedLists, withSharedLists } from "../../model/long-excludes.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { Policy } from "./policy.js";
@@ -214,14 +215,16 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // A manifest that does not read would close the whole history.
   Manifest.parse(fields);
-  const json = `${JSON.stringify({ name, ...fields })}\n`;
+  // Version 0.4.0 could remove the snapshot to whose list others refer. It does not run with this feature.
+  const stored = "pathOrder" in manifest ? withSharedLists(fields) : fields;
+  const json = `${JSON.stringify({ name, ...stored })}\n`;
   return Buffer.from(withChecksum(json));
 }
 
 /** Undefined for bytes that are not the manifest of that name. */
 export function decodeManifest(name: string, bytes: Buffer): Manifest | undefined {
   const { name: own, ...fields } = JSON.parse(checkedText(bytes) ?? "{}");
-  return own === name ? Manifest.parse(fields) : undefined;
+  return own === name ? withExpandedLists(Manifest.parse(fields)) : undefined;
 }
 
 /** The packs that may hold something of `operation`. */

@@ -1,5 +1,6 @@
 /** Adds to what the manifest knows of complete captures, and keeps that small (docs/internals/captured-states.md). */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
+import { LONG_LISTS_BYTES_MAX, longListBytesOf, storedBytesOf, withoutLongLists } from "../../model/long-excludes.js";
 import { isWithin } from "../../model/path.js";
 import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
@@ -14,7 +15,6 @@ const RECENT = 20;
 /** Longer excludes would push out the states of other trees. Such a capture counts as one that has excluded everything. */
 const EXCLUDE_BYTES_MAX = 16 * 1024;
 
-const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(value));
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 const lacksSame = (one: Lacking, other: Lacking): boolean =>
   one.leftOut === other.leftOut && isSame(one.uncaptured, other.uncaptured);
@@ -28,7 +28,7 @@ export function withState(
   state: CapturedState,
   isIdle: boolean,
 ): CapturedTree[] {
-  const exclude = bytesOf(asked) > EXCLUDE_BYTES_MAX ? ["**"] : asked;
+  const exclude = Buffer.byteLength(withoutLongLists(asked).join("")) > EXCLUDE_BYTES_MAX ? ["**"] : asked;
   const own = trees.find((each) => each.path === path && isSame(each.exclude, exclude));
   const last = own?.states.at(-1);
   const states =
@@ -48,15 +48,19 @@ function bounded(others: readonly CapturedTree[], newest: CapturedTree): Capture
     (left, right) => Number(isRepeated(left)) - Number(isRepeated(right)) || lastMsOf(left) - lastMsOf(right),
   );
   const trees = [...byWorth, newest].slice(-TREES_MAX);
-  for (let bytes = bytesOf(trees); bytes > BYTES_MAX; ) {
+  while (longListBytesOf(trees) > LONG_LISTS_BYTES_MAX) {
+    const least = trees.findIndex((each) => longListBytesOf([each]) > 0);
+    trees.splice(least, 1);
+  }
+  for (let bytes = storedBytesOf(trees); bytes > BYTES_MAX; ) {
     const longest = trees.reduce((most, each) => (each.states.length > most.states.length ? each : most));
     if (longest.states.length === 1) {
-      bytes -= bytesOf(trees.shift() as CapturedTree);
+      bytes -= storedBytesOf(trees.shift() as CapturedTree);
       continue;
     }
     const merged = shorter(longest);
     trees[trees.indexOf(longest)] = merged;
-    bytes += bytesOf(merged) - bytesOf(longest);
+    bytes += storedBytesOf(merged) - storedBytesOf(longest);
   }
   return trees;
 }

@@ -1,6 +1,7 @@
 import { CallerQueues } from "../../access/caller-queues.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
+import { storedBytesOf } from "../../model/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { beatMs } from "../../storage/journal/members.js";
@@ -150,7 +151,10 @@ function earlierIn({ snapshots = [] }: Manifest, wish: SnapshotWish): Snapshot |
 function checkRoom({ snapshots: all = [] }: Manifest, added: object, permit: Permit): void {
   const snapshots = all.filter(({ role }) => !role);
   const own = snapshots.filter(({ identity }) => identity === permit.identity);
-  const bytesOf = (value: object): number => Buffer.byteLength(JSON.stringify(value));
   COUNT.admit(permit, { total: snapshots.length, own: own.length });
-  BYTES.admit(permit, { total: bytesOf(snapshots), own: own.length && bytesOf(own) }, bytesOf(added) + 1);
+  BYTES.admit(
+    permit,
+    { total: storedBytesOf(snapshots), own: own.length && storedBytesOf(own) },
+    storedBytesOf(added) + 1,
+  );
 }

@@ -193,7 +193,15 @@ export class LiveTree {
         entries.delete(path);
         if (!content) this.directories.note(change);
         else if (!content.link) this.place({ path, content, mtimeNs, body: found.body }, files);
-        else this.links.push({ is: "link", path, target: content.link, owner: content.owner, mtimeNs });
+        else
+          this.links.push({
+            is: "link",
+            path,
+            target: content.link,
+            owner: content.owner,
+            mtimeNs,
+            systemXattrs: content.systemXattrs,
+          });
       }
     } catch (error) {
       if (!isPackDamage(error)) throw error;

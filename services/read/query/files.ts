@@ -219,7 +219,8 @@ export class Files {
       const info = noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged);
       if (type === "symlink") {
         const link = await this.volume.readLink(live as LiveName);
-        if (link) return { ...info, type, link };
+        const metadata = withXattrs ? metadataOf(stats, await this.volume.extended(live as LiveName)) : undefined;
+        if (link) return { ...info, type, link, ...(metadata && shownAttributesOf(metadata)) };
         if (looks < LOOKS_MAX) continue;
         return undefined;
       }

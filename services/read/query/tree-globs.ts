@@ -62,7 +62,7 @@ const matchersOf = (globs: readonly string[], field: string): Promise<Matcher[]>
       if (!(error instanceof GlobError)) throw error;
       throw new ArgumentInvalidError({
         field,
-        problem: `has ${isGitignore ? "a .gitignore" : `the glob ${JSON.stringify(glob)}`}, which ${error.message}`,
+        problem: `has the glob ${JSON.stringify(glob)}, which ${error.message}`,
       });
     }
   });

@@ -125,9 +125,10 @@ export class Reception {
     signal: AbortSignal,
   ): Promise<Spooled> {
     const { mode, owner, mtimeNs, sha256, link } = entry;
+    const isStripped = entry.hasOtherRights || entry.hasOtherAttributes || undefined;
     if (link) {
       const content = await this.spool.addContent([link], signal);
-      return { ...content, target, type, mode: LINK_MODE, owner, mtimeNs: String(mtimeNs), xattrs: [] };
+      return { ...content, target, type, mode: LINK_MODE, owner, mtimeNs: String(mtimeNs), xattrs: [], isStripped };
     }
     this.count(entry.holeBytes);
     const content = await this.spool.addContent(entry.content, signal);
@@ -136,7 +137,6 @@ export class Reception {
     const xattrs = Object.entries(entry.xattrs).map(
       ([name, value]) => [name, Buffer.from(value).toString("base64")] as const,
     );
-    const isStripped = entry.hasOtherRights || entry.hasOtherAttributes || undefined;
     return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs, isStripped };
   }
 

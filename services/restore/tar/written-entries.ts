@@ -14,9 +14,12 @@ export function storedEntry(info: RevisionInfo): WrittenEntry {
   return { path, type: "file", mtimeNs, sizeBytes, sha256, ...metadataOf(content, content) };
 }
 
-export function linkEntry(path: FilePath, of: Pick<WrittenEntry, "link" | "mode" | "owner" | "mtimeNs">): WrittenEntry {
-  const { link, mode, owner, mtimeNs } = of;
-  return { path, type: "symlink", link, mode, owner, mtimeNs, sizeBytes: 0, xattrs: {} };
+export function linkEntry(
+  path: FilePath,
+  of: Pick<WrittenEntry, "link" | "mode" | "owner" | "mtimeNs" | "systemXattrs">,
+): WrittenEntry {
+  const { link, mode, owner, mtimeNs, systemXattrs } = of;
+  return { path, type: "symlink", link, mode, owner, mtimeNs, sizeBytes: 0, xattrs: {}, systemXattrs };
 }
 
 export function hardLinkEntry(

@@ -1,7 +1,7 @@
 import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
-import { metadataOf, sameMetadata, sameOwner, sameStatFields } from "../../model/file-metadata.js";
-import { sameTarget } from "../../model/link.js";
+import { metadataOf, sameMetadata, sameStatFields } from "../../model/file-metadata.js";
+import { sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
@@ -204,7 +204,7 @@ export class Heads {
     if (content.link)
       return (
         stats?.type === "symlink" &&
-        sameOwner(content.owner, stats.owner) &&
+        sameLinkMetadata(content, stats.owner, await this.volume.extended(live)) &&
         sameTarget(await this.volume.readLink(live), content.link)
       );
     if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameStatFields(content, stats))

@@ -1,12 +1,6 @@
 import { type Content, sameBytes } from "../../model/content.js";
-import {
-  type LiveAttributes,
-  metadataOf,
-  sameDirectoryRights,
-  sameMetadata,
-  sameOwner,
-} from "../../model/file-metadata.js";
-import { hasContent, sameTarget } from "../../model/link.js";
+import { type LiveAttributes, metadataOf, sameDirectoryRights, sameMetadata } from "../../model/file-metadata.js";
+import { hasContent, sameLinkMetadata, sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type Left, leavesNothing } from "../../model/record.js";
@@ -127,8 +121,9 @@ export class Live {
   }
 
   private async isLink(path: FilePath, { content }: Left, stat: Stat): Promise<boolean> {
-    if (!content?.link || !sameOwner(content.owner, stat.owner)) return false;
+    if (!content?.link) return false;
     await using live = await this.volume.locate(path);
+    if (!sameLinkMetadata(content, stat.owner, await this.volume.extended(live))) return false;
     return sameTarget(await this.volume.readLink(live), content.link);
   }
 

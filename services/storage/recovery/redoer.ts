@@ -148,7 +148,7 @@ export class Redoer {
     const { change } = (await this.heads.headAt(path, head)) as Head;
     const { mtimeNs } = change;
     const content = change.content as Content;
-    if (content.link) return void (await this.volume.makeLink(staged, content.link, { owner: content.owner, mtimeNs }));
+    if (content.link) return void (await this.volume.makeLink(staged, content.link, { ...content, mtimeNs }));
     const live = isWhollyRecorded(content) ? undefined : await this.live.extendedAt(path);
     const attributes = { ...completedBy(content, live), mtimeNs };
     await using handle = await this.volume.create(staged);

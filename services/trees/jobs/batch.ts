@@ -1,7 +1,7 @@
 import { ChangedMeanwhileError } from "../../errors/index.js";
+import { modeWithoutGroup } from "../../model/acl-text.js";
 import { allOf, batchesOf } from "../../model/each.js";
 import { type SpecialFile, TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
-import { modeWithoutGroup } from "../../model/lost-group.js";
 import type { FilePath } from "../../model/path.js";
 import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";

@@ -12,7 +12,6 @@ const calls = {
   fchownat: libc.func("int fchownat(int at, const char *name, uint32_t uid, uint32_t gid, int flags)"),
   futimens: libc.func("int futimens(int fd, const int64_t *times)"),
   utimensat: libc.func("int utimensat(int at, const char *name, const int64_t *times, int flags)"),
-  fsetxattr: libc.func("int fsetxattr(int fd, const char *name, const uint8_t *value, size_t size, int flags)"),
   fremovexattr: libc.func("int fremovexattr(int fd, const char *name)"),
   ioctl: libc.func("int ioctl(int fd, unsigned long request, int argument)"),
 };
@@ -22,8 +21,7 @@ type CallName = keyof typeof calls;
 const ifPath = (value: unknown): unknown => (typeof value === "string" ? cString(value) : value);
 
 /** Negative after a failure. */
-export const tryCall = (name: CallName, ...values: unknown[]): number =>
-  calls[name](...(name === "fsetxattr" ? values : values.map(ifPath)));
+export const tryCall = (name: CallName, ...values: unknown[]): number => calls[name](...values.map(ifPath));
 
 export function call(name: CallName, ...values: unknown[]): number {
   const result = tryCall(name, ...values);

@@ -14,7 +14,13 @@ export type FillStep = { readonly path: string } & (
       readonly rights: DirectoryRights;
       readonly mtimeNs: bigint | undefined;
     }
-  | { readonly is: "link"; readonly target: Uint8Array; readonly owner: FileOwner; readonly mtimeNs: bigint }
+  | {
+      readonly is: "link";
+      readonly target: Uint8Array;
+      readonly owner: FileOwner;
+      readonly mtimeNs: bigint;
+      readonly systemXattrs?: Attributes["systemXattrs"];
+    }
   /** One more name of the file at the path `of`. Its first `readBytes` come back. */
   | { readonly is: "hard link"; readonly of: FilePath; readonly readBytes?: number | undefined }
   /** In a rebuild, the part at offset 0 replaces a file or link that is there. The last part has the attributes. */

@@ -6,7 +6,7 @@ import { allowedForOwner } from "../../model/file-metadata.js";
 import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import { baseNameOf } from "../../model/path.js";
 import { hasSystemXattr, NO_XATTRS } from "../../model/xattrs.js";
-import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync } from "../native.js";
+import { CREATE, O_PATH, OPEN_PLAIN, openBeneathSync, setXattrSync, type XattrHolder } from "../native.js";
 import { NOT_GIVEN } from "../pool.js";
 import { CONTROL } from "../root.js";
 import { packStat } from "../stat.js";
@@ -206,11 +206,13 @@ class SyncFill {
     });
   }
 
-  private link(at: number, name: string, { target, owner, mtimeNs }: FillStep & { is: "link" }): void {
+  private link(at: number, name: string, step: FillStep & { is: "link" }): void {
+    const { path, target, owner, mtimeNs, systemXattrs = NO_XATTRS } = step;
     const text = Buffer.concat([target, Buffer.alloc(1)]);
     this.anew(at, name, () => call("symlinkat", text, at, name));
     call("utimensat", at, name, timesOf(mtimeNs), AT_SYMLINK_NOFOLLOW);
     this.give(at, name, owner);
+    this.setAll(`/proc/self/fd/${at}/${name}`, path, Object.entries(systemXattrs));
   }
 
   private hardLink(at: number, name: string, { path, of }: FillStep & { is: "hard link" }): void {
@@ -261,19 +263,19 @@ class SyncFill {
   }
 
   /** Returns the names that were refused. */
-  private setAll(fd: number, path: string, writes: readonly XattrWrite[]): string[] {
-    return writes.flatMap(([name, value]) => (this.set(fd, path, name, value) ? [] : name));
+  private setAll(holder: XattrHolder, path: string, writes: readonly XattrWrite[]): string[] {
+    return writes.flatMap(([name, value]) => (this.set(holder, path, name, value) ? [] : name));
   }
 
-  private set(fd: number, path: string, name: string, value: Uint8Array): boolean {
+  private set(holder: XattrHolder, path: string, name: string, value: Uint8Array): boolean {
     try {
-      call("fsetxattr", fd, name, value, value.length, 0);
+      setXattrSync(holder, name, value);
       return true;
     } catch (error) {
       const code = codeOf(error) ?? "";
       if (!OF_ATTRIBUTE.includes(code)) throw error;
       // A confined process may not set even the label that its files get anyway.
-      if (hasSystemXattr(tryXattrsOfSync(fd)?.extended.systemXattrs ?? NO_XATTRS, name, value)) return true;
+      if (hasSystemXattr(tryXattrsOfSync(holder)?.extended.systemXattrs ?? NO_XATTRS, name, value)) return true;
       this.filled.problems.push({ path, lacks: "attribute", why: `the file system answers ${code} for ${name}` });
       return false;
     }

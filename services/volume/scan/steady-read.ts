@@ -105,7 +105,7 @@ export async function readAnyway(
     if (stat.type === "symlink") {
       // A link never changes.
       const target = await volume.readLink(live);
-      if (target) return { content: linkContent(target, owner), mtimeNs };
+      if (target) return { content: linkContent(target, owner, await attributesOf(volume, live)), mtimeNs };
       if (!isLast) continue;
     }
     const extended = await attributesOf(volume, live);
@@ -180,7 +180,8 @@ async function readFound(volume: Volume, live: LiveName, stat: Stat, reading: Re
   }
   if (stat.type === "file") return await readFile(volume, live, stat, reading);
   const bytes = await volume.readLink(live);
-  return bytes && isUnchanged(stat, await statAnew(volume, live)) ? { ...plain, bytes } : undefined;
+  const extended = await attributesOf(volume, live);
+  return bytes && isUnchanged(stat, await statAnew(volume, live)) ? { ...plain, extended, bytes } : undefined;
 }
 
 async function readFile(volume: Volume, live: LiveName, stat: Stat, reading: Reading): Promise<Looked | undefined> {

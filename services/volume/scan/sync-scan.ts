@@ -164,9 +164,11 @@ const isSnapshots = (directory: number, name: string, { type, device }: Stat): b
   type === "directory" && hasSnapshotsName(name) && device !== statSync(directory, "")?.device;
 
 function readLink(directory: number, name: string, stat: Stat): Entry | undefined {
-  const bytes = new Uint8Array(fs.readlinkSync(onDisk(`/proc/self/fd/${directory}/${name}`), "buffer"));
+  const path = `/proc/self/fd/${directory}/${name}`;
+  const bytes = new Uint8Array(fs.readlinkSync(onDisk(path), "buffer"));
+  const { extended } = xattrsOfSync(path);
   const isSame = isUnchanged(stat, statSync(directory, name));
-  return isSame ? { is: "entry", stat, extended: NO_ATTRIBUTES, bytes } : undefined;
+  return isSame ? { is: "entry", stat, extended, bytes } : undefined;
 }
 
 /** Reads a file or a directory. Undefined if it has changed since `stat`. */

@@ -23,7 +23,7 @@ import type { Prepared, PreparedPath } from "./prepare.js";
 import { FilePermissions, isUnowned, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 import { stageHardLink } from "./staged-hard-link.js";
-import { stageLink } from "./staged-link.js";
+import { type FoundLink, stageLink } from "./staged-link.js";
 import { stagedMetadataOf } from "./staged-metadata.js";
 
 /** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
@@ -43,9 +43,6 @@ interface Written {
   /** Set when the bytes were made of a revision, which has just read back right from the store. */
   readonly from?: Pick<Given, "known">;
 }
-
-/** A source that has turned out to be a symbolic link. */
-type FoundLink = { readonly target: Uint8Array; readonly owner: Content["owner"] | undefined };
 
 /** Fills the staged files, unless their prefills are right already. Never touches a live one. */
 export class Execute {
@@ -149,7 +146,7 @@ export class Execute {
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
     if ("target" in found) {
       if (!this.store.allows("links")) throw new LinkMetError(intent.path, "upgrade");
-      return await stageLink(this.volume, locked, base, part, found.target, { owner: found.owner, mtimeNs });
+      return await stageLink(this.volume, locked, base, part, found, mtimeNs);
     }
     let written = found;
     const { id } = locked.plan.operation;
@@ -232,8 +229,9 @@ export class Execute {
     inlineBytesMax: number,
   ): Promise<Written | FoundLink> {
     const { path } = base.intent;
-    // As a file does, a link keeps the owner of the one that it replaces.
-    if (source.from === "link") return { target: source.target, owner: base.content?.link && base.content.owner };
+    // As a file does, a link keeps the attributes of the one that it replaces.
+    if (source.from === "link")
+      return { target: source.target, source: source.attributes ?? (base.content?.link && base.content) };
     if (source.from === "upload") {
       const { sha256, sizeBytes } = source;
       const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(prefill.handle, sizeBytes) } : undefined;
@@ -245,14 +243,14 @@ export class Execute {
       return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: replacedFile(base), held: bytes };
     }
     const stored = source.from === "revision" ? await source.find() : undefined;
-    if (stored?.link) return { target: stored.link, owner: stored.owner };
+    if (stored?.link) return { target: stored.link, source: stored };
     const held =
       stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && prefill.holding(stored);
     // The stage `verify` applies the content rules.
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await give(source, base, bases, this.store);
-    if (given.attributes?.link) return { target: given.attributes.link, owner: given.attributes.owner };
+    if (given.attributes?.link) return { target: given.attributes.link, source: given.attributes };
     const written = await this.pour(given, prefill, inlineBytesMax, base.intent).then(
       (poured): Written => ({ ...poured, from: given }),
       (error: unknown) => this.pourLive(error, prefill, source, base, bases, inlineBytesMax),

@@ -8,13 +8,16 @@ import {
   type LiveAttributes,
   lacksAttributes,
   modeUnder,
+  NO_ATTRIBUTES,
+  type PartialMetadata,
   sameOwner,
   withoutPrivileges,
 } from "../../model/file-metadata.js";
+import { LINK_MODE, linkContent } from "../../model/link.js";
 import { favoursGroup, withoutGroup } from "../../model/lost-group.js";
 import type { Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
-import { isLabel, isPrivilege, NFS4_ACL, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
+import { hasAnyXattr, isLabel, isPrivilege, NFS4_ACL, NO_XATTRS, xattrsWithout } from "../../model/xattrs.js";
 import { volumeUser } from "../../volume/user.js";
 import {
   type Attributes,
@@ -105,6 +108,26 @@ export class FilePermissions {
     };
   }
 
+  /**
+   * Makes a staged symbolic link, and returns what it has got. `source` is the link that it repeats or replaces.
+   * System attributes that this does not tell are read from the live link.
+   */
+  async makeLink(intent: Placed, name: Name, target: Uint8Array, source: PartialMetadata | undefined, mtimeNs: bigint) {
+    const { volume } = this;
+    const owner = intent.owner ?? source?.owner ?? (await this.ofFile(intent, undefined, LINK_MODE)).owner;
+    const livePath = intent.source && "path" in intent.source ? intent.source.path : intent.path;
+    const systemXattrs = source && (source.systemXattrs ?? (await this.extendedAt(livePath, "symlink"))?.systemXattrs);
+    const stat = await volume.makeLink(name, target, { owner, mtimeNs, systemXattrs });
+    const found = volume.assignsXattrs || hasAnyXattr(systemXattrs) ? await volume.extended(name) : NO_ATTRIBUTES;
+    return {
+      content: linkContent(target, stat.owner, found),
+      inode: stat.inode,
+      mtimeNs: stat.mtimeNs,
+      isUnowned: isUnowned(owner, stat.owner),
+      isStripped: lacksAttributes(found, { systemXattrs }),
+    };
+  }
+
   /** `source` with what its record lacks, which is read from the file itself. */
   private async completed({ path, source: from }: Placed, source: FileMetadata): Promise<FileMetadata> {
     const isOfLive = from?.from !== "revision" && from?.from !== "copy";
@@ -173,9 +196,9 @@ export class FilePermissions {
   }
 
   /** Those of the live file; undefined when there is none, or the service may not read it. */
-  private async extendedAt(path: FilePath): Promise<LiveAttributes | undefined> {
+  private async extendedAt(path: FilePath, type = "file"): Promise<LiveAttributes | undefined> {
     const found = await unless(["ENOENT", "ENOTDIR", "EACCES"], this.volume.find(path)).catch(ignoreNotPlain);
     await using live = found?.live;
-    return live && found?.stat?.type === "file" ? await unless(["EACCES"], this.volume.extended(live)) : undefined;
+    return live && found?.stat?.type === type ? await unless(["EACCES"], this.volume.extended(live)) : undefined;
   }
 }

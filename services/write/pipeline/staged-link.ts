@@ -1,10 +1,13 @@
-import { LINK_MODE, linkContent } from "../../model/link.js";
-import type { Attributes, Volume } from "../../volume/volume.js";
+import type { PartialMetadata } from "../../model/file-metadata.js";
+import type { Volume } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
-import { FilePermissions, isUnowned } from "./rights.js";
+import { FilePermissions } from "./rights.js";
 import type { StagedFile } from "./staged.js";
+
+/** A content that has turned out to be a symbolic link. `source` is as in `FilePermissions.makeLink`. */
+export type FoundLink = { readonly target: Uint8Array; readonly source: PartialMetadata | undefined };
 
 /**
  * Puts a symbolic link in the place of the staged file of one part. Only an operation with a staged directory can do that:
@@ -15,26 +18,15 @@ export async function stageLink(
   { attempt }: LockedOperation,
   base: PathBase,
   part: number,
-  target: Uint8Array,
-  { owner, mtimeNs }: Pick<Attributes, "owner" | "mtimeNs">,
+  { target, source }: FoundLink,
+  mtimeNs: bigint,
 ): Promise<StagedFile> {
   const { intent } = base;
   const name = await attempt.vacate(part);
   if (!name) throw new LinkMetError(intent.path, "directory");
-  const wanted =
-    intent.owner ?? owner ?? (await new FilePermissions(volume).ofFile(intent, undefined, LINK_MODE)).owner;
-  const stat = await volume.makeLink(name, target, { owner: wanted, mtimeNs });
+  const made = await new FilePermissions(volume).makeLink(intent, name, target, source, mtimeNs);
   // Only on a local volume does the record make the change durable (I1).
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
-  const content = linkContent(target, stat.owner);
-  const made = { inode: stat.inode, mtimeNs: stat.mtimeNs, readBack: await volume.readLink(name) };
-  return {
-    base,
-    live: undefined,
-    handle: undefined,
-    content,
-    inspected: undefined,
-    isUnowned: isUnowned(wanted, stat.owner),
-    ...made,
-  };
+  const readBack = await volume.readLink(name);
+  return { base, live: undefined, handle: undefined, inspected: undefined, readBack, ...made };
 }

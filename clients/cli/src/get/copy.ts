@@ -190,7 +190,7 @@ export class Copy {
     const { path, into, mode, mtimeNs } = entry;
     try {
       this.names.makeDirectory(into, mode);
-      if (entry.isStripped) this.report.stripped++;
+      this.report.losses.add(entry);
       this.#directories.push({ path, into, mtimeNs });
     } catch (error) {
       await this.#leaveOut(entry, error);

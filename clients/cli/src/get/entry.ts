@@ -10,6 +10,7 @@ export interface Entry {
   readonly mode: number;
   /** It has attributes that the copy does not get. */
   readonly isStripped?: boolean;
+  readonly ownership?: Pick<FileInfo, "uid" | "gid" | "selinuxType"> | undefined;
   readonly sizeBytes: number;
   readonly mtimeNs: bigint | undefined;
   /** The target of a symbolic link. */
@@ -23,12 +24,16 @@ export type Placed<Of extends Entry = Entry> = Of & { readonly into: string };
 export const mtimeNsOf = ({ updateTime: time }: Pick<FileInfo, "updateTime">): bigint | undefined =>
   time && time.seconds * 1_000_000_000n + BigInt(time.nanos);
 
-export const modeOf = ({ mode, plainMode }: Pick<FileInfo, "mode" | "plainMode">) => ({
+export type Rights = Pick<Entry, "mode" | "isStripped" | "ownership">;
+type Described = Pick<FileInfo, "mode" | "plainMode" | "uid" | "gid" | "selinuxType">;
+
+export const rightsOf = ({ mode, plainMode, uid, gid, selinuxType }: Described): Rights => ({
   mode: plainMode ?? mode,
   isStripped: plainMode !== undefined,
+  ownership: { uid, gid, selinuxType },
 });
 
-export function attributesOf({ file, revision }: Download): Pick<Entry, "mode" | "isStripped" | "mtimeNs"> {
+export function attributesOf({ file, revision, revisionOwnership }: Download): Rights & Pick<Entry, "mtimeNs"> {
   const read = file ?? revision;
-  return { ...modeOf(read ?? { mode: MODE_DEFAULT }), mtimeNs: read && mtimeNsOf(read) };
+  return { ...rightsOf({ mode: MODE_DEFAULT, ...read, ...revisionOwnership }), mtimeNs: read && mtimeNsOf(read) };
 }

@@ -1,5 +1,6 @@
 import {
   ACCESS_ACL,
+  ANY_XATTR,
   BLOCK_BYTES,
   DEFAULT_ACL,
   DIGEST,
@@ -10,7 +11,7 @@ import {
   xattrNamesIn,
 } from "#services/model/pax.js";
 import { spelled } from "#services/model/spelling.js";
-import { isLabel } from "#services/model/xattrs.js";
+import { isLabel, SELINUX, selinuxTypeOf } from "#services/model/xattrs.js";
 import type { Entry } from "./entry.js";
 
 /** Where a header has its mode, its size and its type. */
@@ -88,6 +89,11 @@ function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
     mode: unpackedModeOf(mode, records),
     isStripped:
       mode > 0o777 || records.has(ACCESS_ACL) || records.has(DEFAULT_ACL) || !xattrNamesIn(records).every(isLabel),
+    ownership: {
+      uid: Number(text("uid")),
+      gid: Number(text("gid")),
+      selinuxType: selinuxTypeOf(records.get(ANY_XATTR + SELINUX)),
+    },
     sizeBytes,
     mtimeNs: decodeTime(text("mtime")),
     // A copy: a view would keep its whole chunk in memory.

@@ -13,6 +13,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
   let download: Download | undefined;
   try {
     download = await client.exportTree(copy.options.from, { ...options, allowIncomplete: true, signal });
+    copy.report.losses.defaults = download.defaultOwnership;
     // Only the listing marks all of them.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);

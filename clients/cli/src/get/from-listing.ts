@@ -1,10 +1,11 @@
 import { type FileInfo, FileType, type LeftOutEntry, SafefileError } from "@safefile/client";
 import { eachParallel } from "@safefile/client/internal/sync/pool";
+import { modeWithoutGroup } from "#services/model/acl-text.js";
 import { CliError, EXIT } from "../failure.js";
 import { type LeftOut, leftOutOf, relativeOfLeftOut } from "../left-out.js";
 import type { View } from "../past/view.js";
 import type { Arriving, Copy } from "./copy.js";
-import { attributesOf, type Entry, modeOf, mtimeNsOf, type Placed } from "./entry.js";
+import { attributesOf, type Entry, mtimeNsOf, type Placed, type Rights, rightsOf } from "./entry.js";
 
 type Listed = Entry & Pick<FileInfo, "revision" | "hardLinkId">;
 
@@ -22,8 +23,10 @@ export async function fromListing(view: View, copy: Copy, parallel: number): Pro
   for await (const info of view.list(from, true, onLeftOut)) {
     if (info.path === from) throw new CliError(`${from} was no directory then; get it without -r.`, EXIT.usage);
     const listed = listedOf(info);
-    const isNewDirectory = listed.type === "directory" && copy.needs(listed);
-    const file = await copy.take(isNewDirectory ? { ...listed, ...(await directoryModeOf(view, info)) } : listed);
+    const isMade = listed.type === "directory" || (listed.type === "symlink" && options.links);
+    const file = await copy.take(
+      isMade && copy.needs(listed) ? { ...listed, ...(await rightsAt(view, info)) } : listed,
+    );
     if (file) files.push(file);
     else if (info.hardLinkId && copy.has(info.path)) firstNames.set(info.hardLinkId, info.path);
   }
@@ -66,6 +69,7 @@ async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (byte
   try {
     arriving = copy.begin(file);
     const download = await view.download(file.path, file.revision);
+    copy.report.losses.defaults = download.defaultOwnership;
     for await (const data of download) {
       arriving.staged.write(data);
       await onBytes(data.length);
@@ -81,24 +85,24 @@ async function read(view: View, copy: Copy, file: Placed<Listed>, onBytes: (byte
   return isListed;
 }
 
-/** A listing tells nothing of ACLs. If that stays unknown, the group gets only what all others have. */
-async function directoryModeOf(view: View, { path, mode }: FileInfo) {
+/** A listing tells nothing of ACLs. If they stay unknown, the entry is treated and counted as one with an ACL. */
+async function rightsAt(view: View, info: FileInfo): Promise<Rights> {
   try {
-    return modeOf(await view.stat(path));
+    return rightsOf(await view.stat(info.path));
   } catch (error) {
     if (!(error instanceof SafefileError)) throw error;
-    return { mode: mode & (0o707 | ((mode & 0o7) << 3)) };
+    return rightsOf({ ...info, plainMode: modeWithoutGroup(info.mode) });
   }
 }
 
 function listedOf(info: FileInfo): Listed {
-  const { path, mode, revision, hardLinkId, unsteady, linkTarget: link } = info;
+  const { path, revision, hardLinkId, unsteady, linkTarget: link } = info;
   const plain = info.type === FileType.DIRECTORY ? "directory" : info.type === FileType.FILE ? "file" : "other";
   const type = link.length > 0 ? "symlink" : plain;
   return {
     path,
     type,
-    mode,
+    ...rightsOf(info),
     sizeBytes: Number(info.sizeBytes),
     mtimeNs: mtimeNsOf(info),
     link,

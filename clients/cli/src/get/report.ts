@@ -1,4 +1,3 @@
-import { attributesNote } from "@safefile/client/internal/sync/local-attributes";
 import { type CommandContext, count } from "../command-context.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "../left-out.js";
@@ -7,6 +6,7 @@ import { Reasons } from "../reasons.js";
 import { linkDocument, sizeText } from "../shown.js";
 import { unsteadyDocument, unsteadyLines } from "../unsteady.js";
 import type { Placed } from "./entry.js";
+import { Losses } from "./losses.js";
 
 /** What `get -r` says of each entry, and at its end. */
 export class Report {
@@ -17,8 +17,7 @@ export class Report {
   readonly files = new Set<string>();
   filesRead = 0;
   bytesRead = 0;
-  /** The entries with attributes that their copies lack. */
-  stripped = 0;
+  readonly losses = new Losses();
   #failed = 0;
   #leftOut = 0;
   #links = 0;
@@ -42,13 +41,15 @@ export class Report {
     const { output } = this.context;
     const { path, into: local, sizeBytes, unsteady = false } = file;
     this.filesRead++;
-    if (file.isStripped) this.stripped++;
+    this.losses.add(file);
     this.bytesRead += sizeBytes;
     await output.item({ event: "file", path, local, state: "read", sizeBytes, ...unsteadyDocument({ unsteady }) });
     if (unsteady) output.note(unsteadyLines([path]).join());
   }
 
-  async linked({ path, into: local, link }: Placed): Promise<void> {
+  async linked(entry: Placed): Promise<void> {
+    const { path, into: local, link } = entry;
+    this.losses.add(entry);
     this.#links++;
     await this.context.output.item({ event: "link", path, local, state: "read", ...linkDocument(link!) });
   }
@@ -85,7 +86,6 @@ export class Report {
     const refused = this.refusedLinks.size;
     if (refused > 0)
       output.note(`safefile: the local file system has refused ${count(refused, "hard link")}; each is a copy`);
-    if (this.stripped > 0) output.note(`safefile: ${attributesNote(this.stripped)}`);
     const counts = [
       `${count(this.filesRead, "file")} read`,
       ...(links > 0 ? [`${count(links, "link")} made`] : []),
@@ -100,7 +100,7 @@ export class Report {
         failed: failed + leftOut,
         leftOut,
         ...(this.takesLinks && { links }),
-        ...(this.stripped > 0 && { attributesNotCopied: this.stripped }),
+        ...this.losses.counts,
         skipped,
         skippedPaths: this.#skipped.sort(),
         interrupted: signal.aborted,

@@ -8,7 +8,7 @@ import { onDisk } from "../names.js";
 import { type View, viewOf } from "../past/view.js";
 import { gitignoreOf } from "../tree-excludes.js";
 import { Copy } from "./copy.js";
-import { modeOf, mtimeNsOf } from "./entry.js";
+import { mtimeNsOf, rightsOf } from "./entry.js";
 import { fromExport } from "./from-export.js";
 import { fromListing } from "./from-listing.js";
 import { LocalNames, OWNER } from "./local-names.js";
@@ -38,13 +38,13 @@ export async function getTree(
   const isDirectory = top?.type === FileType.DIRECTORY;
   await mkdir(onDisk(path.dirname(local)), { recursive: true });
   const isNew =
-    (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? modeOf(top).mode | OWNER : 0o777 })) !==
+    (await mkdir(onDisk(local), { recursive: true, mode: isDirectory ? rightsOf(top).mode | OWNER : 0o777 })) !==
     undefined;
   // Spelled as the parents of its entries are. With ".." behind a link, that is another directory than the new one.
   const root = path.dirname(path.join(local, "entry"));
   const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
   const report = new Report(context, from, links);
-  if (isNew && top?.plainMode !== undefined) report.stripped++;
+  if (isNew && top) report.losses.add(rightsOf(top));
   const rootMtimeNs = isNew && top ? mtimeNsOf(top) : undefined;
   const isExcluded = matcherOf(patterns);
   const copy = new Copy(names, report, {

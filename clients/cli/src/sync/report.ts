@@ -25,7 +25,7 @@ export async function listChanges(
 }
 
 /** The counts of a plan, for programs and for people. */
-export function summaryOf({ changes, unchanged }: SyncSummary, { dryRun = false }: ReportFlags) {
+export function summaryOf({ changes, unchanged, notices }: SyncSummary, { dryRun = false }: ReportFlags) {
   const counts = { added: 0, replaced: 0, updated: 0, deleted: 0, unchanged };
   for (const { action } of changes) counts[DONE[action]] += 1;
   const sentBytes = changes.reduce((sum, change) => sum + change.sentBytes, 0);
@@ -33,5 +33,6 @@ export function summaryOf({ changes, unchanged }: SyncSummary, { dryRun = false 
     number > 0 || word === "unchanged" ? `${number} ${dryRun && word !== "unchanged" ? "would be " : ""}${word}` : [],
   );
   const line = `${parts.join(", ")}; ${sizeText(sentBytes)} ${dryRun ? "to send" : "sent"}`;
-  return { document: { event: "end", dryRun, ...counts, sentBytes }, line };
+  const uncopied = notices.flatMap((notice) => ("uncopied" in notice ? notice.uncopied : [])).at(-1);
+  return { document: { event: "end", dryRun, ...counts, sentBytes, ...uncopied }, line };
 }

@@ -45,7 +45,8 @@ export function observed({ client, signal, timeoutMs, output, progress: wish }: 
         case "warning":
           return output.doubt(notice.path, notice.message);
         case "note":
-          return output.note(`safefile: ${notice.message}`);
+          // The summary has these counts.
+          return notice.uncopied ? undefined : output.note(`safefile: ${notice.message}`);
       }
     },
   };

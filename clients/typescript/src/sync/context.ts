@@ -1,6 +1,7 @@
 import type { SafefileClient } from "../client.js";
 import type { IsExcluded } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
+import type { Uncopied } from "./uncopied.js";
 
 export interface SyncProgress {
   /** What is being done, for people, such as "read ./site". */
@@ -18,8 +19,13 @@ export type SyncNotice =
   | { readonly kind: "skipped" | "unsendable"; readonly entry: LeftOut }
   /** Only the first bytes of a local file were sent, because it has grown since it was read. */
   | { readonly kind: "grown"; readonly path: string; readonly sentBytes: number }
-  /** A `warning` says that the result lacks something at `path`. */
-  | { readonly kind: "note" | "warning"; readonly path: string; readonly message: string };
+  /** A `warning` says that the result lacks something at `path`. A note on attributes has `uncopied`. */
+  | {
+      readonly kind: "note" | "warning";
+      readonly path: string;
+      readonly message: string;
+      readonly uncopied?: Uncopied;
+    };
 
 export interface SyncObserver {
   readonly onProgress?: ((progress: SyncProgress) => void | Promise<void>) | undefined;

@@ -1,73 +1,67 @@
-/** Node cannot read ACLs and extended attributes, so the programs `getfacl`, `getfattr` and `ls` do. */
+/** Finds the attributes of local entries that no request can carry. */
 
-import { spawn } from "node:child_process";
-import { modeWithoutAcl } from "../paths/acl-text.js";
+import { dirname } from "node:path";
+import { modeWithoutAcl, modeWithoutGroup } from "../paths/acl-text.js";
 import { onDisk } from "../paths/shown-name.js";
-import { isForeignAcl } from "../paths/xattrs.js";
+import { isForeignAcl, isTrivialNfs4Acl, NFS4_ACL, SELINUX, selinuxTypeOf } from "../paths/xattrs.js";
+import { aclsOf, xattrLinesOf } from "./attribute-programs.js";
+import { type Uncopied, withoutZeros } from "./uncopied.js";
 
-/** What xargs exits with when it cannot run its program. */
-const NOT_RUN = [126, 127];
-/** Every file has a label with SELinux, and an ACL on NFS 4. */
-const NAMES = "^(user\\.|trusted\\.|security\\.(NTACL|capability)$)";
-const ESCAPES: Readonly<Record<string, string>> = { a: "\x07", b: "\b", f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" };
+const NAMES = "^(user\\.|trusted\\.|security\\.(NTACL|capability|selinux)$|system\\.nfs4_acl$)";
+/** Every file has a label with SELinux, and an ACL on NFS 4, so their values decide. */
+const JUDGED_BY_VALUE = [SELINUX, NFS4_ACL];
 
 interface Entry {
   readonly local: string;
-  readonly mode: number;
+  /** Undefined for a symbolic link. */
+  readonly mode?: number;
   readonly hasSpecialBits?: boolean;
+  readonly hasChosenOwner?: boolean;
 }
+
+const keyOf = (local: string): string => Buffer.from(onDisk(local === "-" ? "./-" : local)).toString("latin1");
+/** With the dot, a symbolic link to the directory is followed. */
+const parentOf = (key: string): string => (/(^|\/)\.$/.test(key) ? `${key}.` : `${dirname(key)}/.`);
 
 /**
- * Finds the entries with attributes that no request can carry. Returns for each of their local paths the mode to send,
- * with which nobody gains a right. Only on Linux is the mask of an ACL part of the mode.
+ * `plainModes` has the mode to send, with which nobody gains a right, by the local path of each entry that loses an
+ * attribute. `top` is the path of the entry that may be a symbolic link to a directory.
  */
-export async function plainModesOf(entries: readonly Entry[], signal: AbortSignal): Promise<Map<string, number>> {
-  const keys = entries.map(({ local }) => Buffer.from(onDisk(local === "-" ? "./-" : local)).toString("latin1"));
-  const run = (...command: string[]) => (process.platform === "linux" ? outputOf(command, keys, signal) : undefined);
-  const [acls, xattrs] = await Promise.all([run("getfacl", "-spnE"), run("getfattr", "--absolute-names", "-m", NAMES)]);
-  const marked = markedIn(acls === undefined ? await run("ls", "-dnLUQ") : "");
-  signal.throwIfAborted();
-  const aclOf = blocksIn(acls);
-  const namesOf = blocksIn(xattrs);
-  const modes = new Map<string, number>();
-  for (const [at, { local, mode, hasSpecialBits }] of entries.entries()) {
-    const key = keys[at] as string;
-    if (namesOf.get(key)?.split("\n").some(isForeignAcl)) modes.set(local, mode & 0o700);
-    // The entries of this ACL are not known, so the group gets only what all others have.
-    else if (marked.has(key)) modes.set(local, mode & (0o707 | ((mode & 0o7) << 3)));
-    else if (hasSpecialBits || aclOf.has(key) || namesOf.has(key))
-      modes.set(local, modeWithoutAcl(mode, aclOf.get(key) ?? ""));
-  }
-  return modes;
-}
-
-/** For `count` entries that are copied with their plain modes. */
-export const attributesNote = (count: number): string =>
-  `the ACLs, extended attributes or special bits of ${count} ${count === 1 ? "entry" : "entries"} are not copied; ` +
-  "without its ACL, an entry may get a narrower mode";
-
-/** With one character for each byte. Undefined if the program is missing. A path that has vanished is passed over. */
-function outputOf(command: string[], paths: readonly string[], signal: AbortSignal): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const env = { PATH: process.env.PATH, LC_ALL: "C" };
-    const child = spawn("xargs", ["-0", ...command, "--"], { env, signal, stdio: ["pipe", "pipe", "ignore"] });
-    let output = "";
-    child.on("error", () => resolve(undefined));
-    child.on("close", (code) => resolve(code === null || NOT_RUN.includes(code) ? undefined : output));
-    child.stdout?.setEncoding("latin1").on("data", (text: string) => (output += text));
-    child.stdin?.on("error", () => undefined).end(paths.join("\0"), "latin1");
-  });
-}
-
-const unescaped = (name = ""): string =>
-  name.replace(/\\([0-7]{3}|.)/g, (_, code: string) =>
-    code.length > 1 ? String.fromCharCode(Number.parseInt(code, 8)) : (ESCAPES[code] ?? code),
+export async function localAttributesOf(entries: readonly Entry[], signal: AbortSignal, top?: string) {
+  const keys = entries.map(({ local }) => keyOf(local === top ? `${local}/.` : local));
+  const withModes = keys.filter((_, at) => entries[at]?.mode !== undefined);
+  const [acls, lines] = await Promise.all([aclsOf(withModes, signal), xattrLinesOf(keys, NAMES, false, signal)]);
+  const namesAt = (key: string): string[] => lines?.get(key)?.match(/.+/g) ?? [];
+  const isImplied = await impliedAmong(
+    keys.filter((key) => namesAt(key).some((name) => JUDGED_BY_VALUE.includes(name))),
+    signal,
   );
+  signal.throwIfAborted();
+  const plainModes = new Map<string, number>();
+  for (const [at, { local, mode = 0, hasSpecialBits }] of entries.entries()) {
+    const key = keys[at] as string;
+    const names = namesAt(key).filter((name) => !isImplied(key, name));
+    const acl = acls.get(key);
+    if (names.some(isForeignAcl)) plainModes.set(local, mode & 0o700);
+    else if (acls.has(key)) plainModes.set(local, acl ? modeWithoutAcl(mode, acl) : modeWithoutGroup(mode));
+    else if (hasSpecialBits || names.length > 0) plainModes.set(local, mode);
+  }
+  const uncopied: Uncopied = withoutZeros({
+    attributesNotCopied: plainModes.size,
+    ownersNotCopied: entries.filter(({ hasChosenOwner }) => hasChosenOwner).length,
+    attributesUnread: lines ? 0 : entries.length,
+  });
+  return { plainModes, uncopied };
+}
 
-/** The lines below each "# file:", by its path. */
-const blocksIn = (output = ""): Map<string, string> =>
-  new Map([...output.matchAll(/^# file: (.*)\n((?:.+\n)*)/gm)].map(([, name, lines = ""]) => [unescaped(name), lines]));
-
-/** The paths that `ls` marks as having an ACL. */
-const markedIn = (output = ""): Set<string> =>
-  new Set([...output.matchAll(/^\S{10}\+[^"\n]*"(.*)"$/gm)].map(([, name]) => unescaped(name)));
+/** Tells whether an attribute says nothing new: the label of the entry's directory, or an ACL that repeats the mode. */
+async function impliedAmong(keys: readonly string[], signal: AbortSignal) {
+  const paths = [...new Set([...keys, ...keys.map(parentOf)])];
+  const lines = await xattrLinesOf(paths, `^(${JUDGED_BY_VALUE.join("|")})$`, true, signal);
+  const valueAt = (key: string, name: string) =>
+    Buffer.from(lines?.get(key)?.split(`${name}=0x`)[1]?.split("\n")[0] ?? "", "hex");
+  return (key: string, name: string): boolean =>
+    name === SELINUX
+      ? selinuxTypeOf(valueAt(key, name)) === selinuxTypeOf(valueAt(parentOf(key), name))
+      : name === NFS4_ACL && isTrivialNfs4Acl(valueAt(key, name));
+}

@@ -8,9 +8,10 @@ import { rawTextOf, spelled } from "../paths/spelling.js";
 import type { IsComposed } from "./composed-names.js";
 import { type IsExcluded, NONE_EXCLUDED } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
-import { plainModesOf } from "./local-attributes.js";
+import { localAttributesOf } from "./local-attributes.js";
 import { hasVanished, localReason } from "./local-reason.js";
 import { eachParallel } from "./pool.js";
+import { hasChosenOwner, type Uncopied } from "./uncopied.js";
 
 /** The walk makes its calls at once, and lets signals and answers in after so many. */
 const CALLS_MAX = 500;
@@ -25,12 +26,13 @@ export interface LocalFile {
   /** Permission bits. */
   readonly mode: number;
   readonly hasSpecialBits?: boolean;
-  /** It counts in `LocalTree.stripped`. */
+  readonly hasChosenOwner?: boolean;
+  /** It has attributes that are not sent, and `mode` is the one for a copy without them. */
   readonly isStripped?: boolean;
   readonly mtimeNs: bigint;
 }
 
-export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtimeNs"> {
+export interface LocalLink extends Pick<LocalFile, "local" | "relative" | "mtimeNs" | "hasChosenOwner"> {
   readonly target: Buffer;
 }
 
@@ -50,8 +52,7 @@ export interface LocalTree {
   readonly leftOut: LeftOut[];
   /** Entries that were listed, and gone at the next look. */
   readonly vanished: Pick<LocalFile, "local" | "relative">[];
-  /** How many entries have attributes that are not sent. Their modes are those of `plainModesOf`. */
-  readonly stripped: number;
+  readonly uncopied: Uncopied;
 }
 
 export interface WalkOptions {
@@ -60,7 +61,7 @@ export interface WalkOptions {
   readonly isComposed?: IsComposed;
 }
 
-type Place = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits">;
+type Place = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits" | "hasChosenOwner">;
 
 /**
  * Finds all regular files below `root`, sorted. It follows no symbolic link, so it cannot loop. What cannot be read is
@@ -69,7 +70,8 @@ type Place = Pick<LocalFile, "local" | "relative" | "mode" | "hasSpecialBits">;
 export async function walkLocal(root: string, signal: AbortSignal, options: WalkOptions = {}): Promise<LocalTree> {
   const walk = new Walk(options);
   const { tree, pending } = walk;
-  pending.push({ local: path.join(root, "."), relative: "", mode: (await statOf(onDisk(root))).mode & 0o777 });
+  const top = path.join(root, ".");
+  pending.push({ local: top, relative: "", ...rightsOf(await statOf(onDisk(root), { bigint: true })) });
   let calls = 0;
   for (let at = pending.pop(); at !== undefined; at = pending.pop()) {
     const names = namesIn(at, tree);
@@ -83,14 +85,15 @@ export async function walkLocal(root: string, signal: AbortSignal, options: Walk
     if (names) tree.directories.push({ ...at, isEmpty: walk.taken === before });
   }
   tree.files.sort((a, b) => (a.relative < b.relative ? -1 : 1));
-  const modes = await plainModesOf([...tree.directories, ...tree.files], signal);
+  const entries = [...tree.directories, ...tree.files, ...tree.links];
+  const { plainModes: modes, uncopied } = await localAttributesOf(entries, signal, top);
   const narrowed = <Of extends Place>(entry: Of): Of =>
     modes.has(entry.local) ? { ...entry, mode: modes.get(entry.local), isStripped: true } : entry;
   return {
     ...tree,
     files: tree.files.map(narrowed),
     directories: tree.directories.map(narrowed),
-    stripped: modes.size,
+    uncopied,
   };
 }
 
@@ -102,7 +105,7 @@ class Walk {
     skipped: [],
     leftOut: [],
     vanished: [],
-    stripped: 0,
+    uncopied: {},
   };
   readonly pending: Place[] = [];
   /** How many entries will be sent. */
@@ -131,9 +134,16 @@ class Walk {
       const problem = problemOfPath(at.relative === "" ? sent : `-/${sent}`);
       if (problem !== undefined) return note(tree.leftOut, `a volume takes no path that ${problem}`);
       this.taken += 1;
-      if (type === "directory") this.pending.push({ local, relative, ...modeOf(stat) });
+      if (type === "directory") this.pending.push({ local, relative, ...rightsOf(stat) });
       else if (type === "file") tree.files.push(fileOf(local, relative, stat));
-      else tree.links.push({ local, relative, mtimeNs: stat.mtimeNs, target: readlinkSync(raw, "buffer") });
+      else
+        tree.links.push({
+          local,
+          relative,
+          mtimeNs: stat.mtimeNs,
+          target: readlinkSync(raw, "buffer"),
+          ...ownerOf(stat),
+        });
     } catch (error) {
       const reason = localReason(error);
       if (reason === undefined) throw error;
@@ -161,9 +171,13 @@ async function composedAmong(
   return composed;
 }
 
-const modeOf = ({ mode }: { readonly mode: bigint }) => ({
-  mode: Number(mode & 0o777n),
-  ...((mode & 0o7000n) !== 0n && { hasSpecialBits: true }),
+const ownerOf = ({ uid, gid, mode }: BigIntStats) =>
+  hasChosenOwner({ uid: Number(uid), gid: Number(gid) }, Number(mode)) && { hasChosenOwner: true };
+
+const rightsOf = (stat: BigIntStats) => ({
+  mode: Number(stat.mode & 0o777n),
+  ...((stat.mode & 0o7000n) !== 0n && { hasSpecialBits: true }),
+  ...ownerOf(stat),
 });
 
 const typeOf = (stat: BigIntStats): string =>
@@ -198,16 +212,12 @@ function namesIn({ local: directory, relative }: Place, tree: LocalTree): string
   }
 }
 
-export function fileOf(
-  local: string,
-  relative: string,
-  stat: { readonly size: bigint; readonly mode: bigint; readonly mtimeNs: bigint },
-): LocalFile {
+export function fileOf(local: string, relative: string, stat: BigIntStats): LocalFile {
   return {
     local,
     relative,
     sizeBytes: Number(stat.size),
-    ...modeOf(stat),
+    ...rightsOf(stat),
     mtimeNs: stat.mtimeNs,
   };
 }

@@ -5,10 +5,10 @@ import type { SyncContext } from "./context.js";
 import { type DigestedFile, digestAll } from "./digests.js";
 import type { IsExcluded } from "./excluded.js";
 import type { LeftOut } from "./left-out.js";
-import { attributesNote } from "./local-attributes.js";
 import { LocalChangeError } from "./local-change.js";
 import { type LocalDirectory, type LocalFile, type LocalLink, type LocalTree, walkLocal } from "./local-tree.js";
 import { SyncError } from "./sync-error.js";
+import { uncopiedNotes } from "./uncopied.js";
 
 export type SourceEntry =
   | ({ readonly type: "file" } & DigestedFile)
@@ -50,7 +50,8 @@ export async function readSource(
   if (now.ino !== top.ino || now.dev !== top.dev) throw new LocalChangeError(local);
   const vanished = [...tree.vanished, ...unopened];
   for (const entry of [...tree.skipped, ...vanished.map(wentAway)]) await onNotice?.({ kind: "skipped", entry });
-  if (tree.stripped > 0) await onNotice?.({ kind: "note", path: local, message: attributesNote(tree.stripped) });
+  const { uncopied } = tree;
+  for (const message of uncopiedNotes(uncopied)) await onNotice?.({ kind: "note", path: local, message, uncopied });
   const entries = new Map<string, SourceEntry>();
   for (const directory of tree.directories) entries.set(directory.relative, { type: "directory", ...directory });
   for (const file of digested) entries.set(file.relative, { type: "file", ...file });

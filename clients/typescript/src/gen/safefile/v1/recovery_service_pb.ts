@@ -768,8 +768,9 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
    * An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-   * to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
-   * deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
+   * to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+   * `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
+   * other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
    *
    * @generated from field: repeated string exclude = 8;
    */
@@ -1414,7 +1415,7 @@ export type Restore = Message<"safefile.v1.Restore"> & {
   takeovers: number;
 
   /**
-   * For people: for example, the snapshot may hold damage, or has only a link.
+   * For people: for example, the snapshot may hold damage or has only a link, or an exclude has a foreign syntax.
    *
    * @generated from field: repeated string warnings = 30;
    */

@@ -329,6 +329,7 @@ export type CreateSnapshotResponse = Message<"safefile.v1.CreateSnapshotResponse
 
   /**
    * In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
+   * They include those of Capture.exclude_warnings.
    *
    * @generated from field: repeated string warnings = 42;
    */

@@ -1,0 +1,46 @@
+/** What a copy between this host and the volume lacks of its source (docs/internals/attributes.md). */
+import { modeWithoutGroup } from "../paths/acl-text.js";
+
+/** Numbers of entries. A field is missing if it is zero. */
+export interface Uncopied {
+  /** With ACLs, extended attributes, special bits, or an SELinux label of their own. */
+  readonly attributesNotCopied?: number;
+  /** With an owner or a group that was chosen for them. */
+  readonly ownersNotCopied?: number;
+  /** Whose extended attributes no program on this host can read. */
+  readonly attributesUnread?: number;
+}
+
+export const withoutZeros = (counts: Uncopied): Uncopied =>
+  Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
+
+interface Owner {
+  readonly uid?: number | undefined;
+  readonly gid?: number | undefined;
+}
+
+/**
+ * Whether an entry belongs to another than the caller, root and the service. Files get those owners by being made, so
+ * a report of them would come with nearly every copy. A group counts only if it has more rights than all others.
+ */
+export function hasChosenOwner({ uid = 0, gid = 0 }: Owner, mode: number, service?: Owner): boolean {
+  if (![0, process.geteuid?.(), service?.uid].includes(uid)) return true;
+  return mode !== modeWithoutGroup(mode) && ![0, process.getegid?.(), service?.gid].includes(gid);
+}
+
+const entries = (count: number): string => `${count} ${count === 1 ? "entry" : "entries"}`;
+
+/** Sentences for people. */
+export function uncopiedNotes({ attributesNotCopied, ownersNotCopied, attributesUnread }: Uncopied): string[] {
+  const notes: string[] = [];
+  if (attributesNotCopied)
+    notes.push(
+      `the ACLs, labels, extended attributes or special bits of ${entries(attributesNotCopied)} are not copied; ` +
+        "without its ACL, an entry may get a narrower mode",
+    );
+  if (ownersNotCopied)
+    notes.push(`the owner and group of ${entries(ownersNotCopied)} are not copied; an archive can carry them`);
+  if (attributesUnread)
+    notes.push("local extended attributes are neither copied nor counted; install getfattr to count them");
+  return notes;
+}

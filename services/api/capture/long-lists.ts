@@ -1,0 +1,16 @@
+import { LimitExceededError } from "../../errors/index.js";
+import { LONG_LISTS_BYTES_MAX, longListBytesOf } from "../../model/long-excludes.js";
+import type { ApiDependencies } from "../dependencies.js";
+
+/** For excludes that will be stored. Throws if a new long .gitignore does not fit beside those that the volume has. */
+export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
+  if (longListBytesOf([asked]) === 0) return;
+  const scheduled = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
+  const stored = [...(await on.history.snapshots()), ...scheduled];
+  if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
+  throw new LimitExceededError({
+    field: "exclude",
+    limit: `${LONG_LISTS_BYTES_MAX} compressed bytes for the different exclude files of all snapshots and schedules`,
+    advice: "delete snapshots that have another long exclude file",
+  });
+}

@@ -1,0 +1,155 @@
+/**
+ * Excludes in the syntax of other tools, and paths of a host. They are taken for names, so they match nothing. The
+ * service warns of them, and deletes nothing that they were meant for. It cannot refuse them: earlier versions did not.
+ */
+import { parseExclude } from "./exclude.js";
+
+/** Longer lines are not written by people, and some forms take quadratic time. */
+const LENGTH_MAX = 1_024;
+const CHOICES_MAX = 32;
+const SHOWN_LENGTH_MAX = 200;
+
+/** A glob, or a line of a .gitignore. */
+export interface Pattern {
+  readonly text: string;
+  readonly isLine: boolean;
+}
+
+/** The tree from which patterns count, and the directory of its volume on the replica's host. */
+interface Root {
+  readonly path: string;
+  readonly hostRoot?: string;
+}
+
+interface Form {
+  readonly shape: RegExp;
+  readonly why: string;
+  /** In a glob, the form means what it seems to. */
+  readonly suitsGlobs?: true;
+  /** The lines of a .gitignore that were probably meant. Without this function: the text without `shape`. */
+  readonly meant?: (text: string) => string | string[];
+}
+
+const FORMS: readonly Form[] = [
+  {
+    shape: /^(~|\$[A-Z_]+|\$\{\w+\}|%\w+%)[/\\]./,
+    why: "begins with a variable, which is not expanded: write the path within the tree",
+    meant: (text) => text.replaceAll("\\", "/").replace(/^[^/]*/, "**"),
+  },
+  {
+    shape: /^(syntax: .*|(glob|rootglob|regexp|path|re|sh|fm|pp|pf):)/,
+    why: "is written for Mercurial or Borg: write a pattern of .gitignore",
+  },
+  {
+    shape: /^(\(\?d\))?\(\?i\)/,
+    why: "is written for Syncthing: leave out the prefix, and write each letter in both cases, as in *.[Ll][Oo][Gg]",
+    meant: (text) =>
+      text.replace(/^(\(\?.\))+/, "").replace(/[a-z]/gi, (each) => `[${each.toLowerCase()}${each.toUpperCase()}]`),
+  },
+  { shape: /^\(\?d\)/, why: "is written for Syncthing: leave out the prefix" },
+  {
+    shape: /^\^|\\\.\w+\$$/,
+    why: "seems to be a regular expression: write a pattern of .gitignore",
+    meant: (text) =>
+      `**/*${text}*`
+        .replace("**/*^", "/")
+        .replace(/\$\*$/, "")
+        .replace(/(?<!\\)\.[*+]/g, "*"),
+  },
+  {
+    shape: /(?<!\\)\{[^{},]*,[^{}]*\}/,
+    why: "has braces, which are plain characters here: write one line for each choice",
+    suitsGlobs: true,
+    meant(text) {
+      const [, before, choices = "", after] = /^(.*?)\{([^{}]*)\}(.*)$/s.exec(text) ?? [];
+      return choices.split(",", CHOICES_MAX).map((choice) => `${before}${choice}${after}`.replace(/\{[^{}]*\}/g, "*"));
+    },
+  },
+  {
+    shape: /[\w:*]\\(\w|$)/,
+    why: "has a backslash, which separates no directories: write /",
+    meant: (text) => text.replace(/^\w:/, "").replaceAll("\\", "/"),
+  },
+  {
+    shape: /^(["']).*\1$/,
+    why: "has quotation marks, which count as part of the name: leave them out",
+    suitsGlobs: true,
+    meant: (text) => text.slice(1, -1),
+  },
+  { shape: /(?<=[^\\\s])\s+#\s.*/, why: "has a comment, which counts as part of the name: give it a line of its own" },
+  {
+    shape: /^\s|[\t\u00a0]$/,
+    why: "begins or ends with white space, which counts as part of the name: remove it, or put it in []",
+    meant: (text) => text.trim(),
+  },
+];
+
+/** The command converts these before it sends a file. A program may send the file as it is. */
+const CONVERTED: readonly Form[] = [
+  { shape: /^[-P] (?=\S)/, why: "is a rule of rsync, and is read as a name: leave out the prefix" },
+  { shape: /^\+ \S.*/, why: "is a rule of rsync, and is read as a name: write an exception with ! in a .gitignore" },
+  { shape: /^\.(?=\/)/, why: "begins with ./, and so matches nothing: leave out the dot", suitsGlobs: true },
+  { shape: /(?<!Icon\r?)\r$/, why: "ends with a carriage return, which counts as part of the name: end lines with LF" },
+  { shape: /^\.\.\/.*/, why: "leads out of the tree, and so matches nothing: write the path within the tree" },
+];
+const ALL_FORMS: readonly Form[] = [...CONVERTED, ...FORMS];
+
+const formOf = ({ text, isLine }: Pattern, forms = ALL_FORMS): Form | undefined =>
+  text.length > LENGTH_MAX
+    ? undefined
+    : forms.find(({ shape, suitsGlobs }) => (isLine || !suitsGlobs) && shape.test(text));
+
+/** For the command: why a line does not match what it seems to; undefined for an ordinary one. */
+export const whyForeign = (text: string): string | undefined => formOf({ text, isLine: true }, FORMS)?.why;
+
+/** The different patterns of a request, without those that count from another tree. */
+export const patternsIn = (exclude: readonly string[]): Pattern[] =>
+  exclude.map(parseExclude).flatMap(({ tree, isGitignore: isLine, text }) => {
+    const texts = isLine ? [...new Set(text.split("\n"))].filter((line) => line.trim() && line[0] !== "#") : [text];
+    return tree === undefined ? texts.map((each) => ({ text: each, isLine })) : [];
+  });
+
+const sentenceOf = (text: string, why: string): string =>
+  `The exclude ${JSON.stringify(text.slice(0, SHOWN_LENGTH_MAX))} ${why.slice(0, 2 * SHOWN_LENGTH_MAX)}.`.toWellFormed();
+
+export function syntaxWarningOf({ text, isLine }: Pattern): string | undefined {
+  const form = formOf({ text: text.replace(/^!/, ""), isLine });
+  return form && sentenceOf(text, form.why);
+}
+
+export const hostWarningOf = ({ text }: Pattern, meant: string): string =>
+  sentenceOf(text, `counts from the top of the tree. If it is a path of the host or the volume, write ${meant}`);
+
+/** Whether a sentence is one of those two. */
+export const isExcludeWarning = (sentence: string): boolean => sentence.startsWith('The exclude "');
+
+/**
+ * What a pattern leaves out as other tools read it: its foreign syntax, a glob without a slash at any depth,
+ * `DIR/*` with all below, and a path that counts from the root of the volume or of a host.
+ */
+export function otherReadingsOf(pattern: Pattern, root: Root): Pattern[] {
+  const { text, isLine } = pattern;
+  if (/^!|!\(/.test(text) || /^[./]*$/.test(text)) return [];
+  const form = formOf(pattern);
+  const meant = form ? [form.meant?.(text) ?? text.replace(form.shape, "")].flat() : [];
+  const behind = (each: string) => behindTree(root, each) ?? [];
+  const lines = [...meant, ...(isLine ? [text, ...meant] : meant).flatMap(behind)];
+  const globs = isLine ? [] : [text, behind(text)].flat();
+  const widened = (glob: string) => (/\/[^/]/.test(glob) ? glob.replace(/\/\*$/, "/*/**") : `**/${glob}`);
+  return [
+    ...lines.filter((line) => /^[^!]/.test(line)).map((line) => ({ text: line, isLine: true })),
+    ...globs.map((glob) => ({ text: widened(glob), isLine: false })),
+  ];
+}
+
+/** `/uploads` for `site/uploads` or `/srv/data/site/uploads`, if the tree is `site`. */
+export function behindTree({ path: inVolume, hostRoot = "" }: Root, pattern: string): string | undefined {
+  const isAbsolute = pattern.startsWith("/");
+  const tree = inVolume || (isAbsolute ? hostRoot.slice(1) : "");
+  const path = isAbsolute ? pattern : `/${pattern}`;
+  const at = tree === "" ? -1 : path.indexOf(`/${tree}/`);
+  const rest = path.slice(at + tree.length + 1);
+  // `site/*` is about a directory of that name in the tree: nobody excludes all that the command is about.
+  const isPath = at === 0 || (at > 0 && inVolume !== "" && isAbsolute && !/[*?[{(]/.test(path.slice(0, at)));
+  return isPath && /[^/*]/.test(rest) ? rest : undefined;
+}

@@ -1,0 +1,83 @@
+/** Parses a pattern of a .gitignore. A pattern may have any length, so the parser takes linear time, and pauses. */
+import { ANYTHING, CLASSES, choice, codeOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
+import { PATH_BYTES_MAX } from "./path-problem.js";
+
+const PAUSE_TOKENS = 10_000;
+/** Each character of a path uses up one term, before which `DIRECTORIES` and a star may stand. */
+const TERMS_MAX = 3 * (PATH_BYTES_MAX + 1);
+const DIRECTORIES = choice([], [ANYTHING, literal("/")]);
+
+/** Returns undefined if the pattern matches no path. Only an anchored pattern crosses directories. */
+export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefined, Term[] | undefined> {
+  const terms: Term[] = [];
+  const tokens = /\*+|\\?(.)/suy;
+  // After one set without an end, no other is searched for: each search would read the rest of the pattern.
+  let hasSets = true;
+  for (let count = 1, found = tokens.exec(pattern); found; count++, found = tokens.exec(pattern)) {
+    if (terms.length > TERMS_MAX) return undefined;
+    if (count % PAUSE_TOKENS === 0) yield;
+    const [token, character] = found;
+    const next = pattern[tokens.lastIndex];
+    const isWholeName = (pattern[found.index - 1] ?? "/") === "/" && (next ?? "/") === "/";
+    if (token === "[" && hasSets) {
+      const set = yield* setAt(pattern, found.index);
+      terms.push(set?.term ?? literal(token));
+      if (set) tokens.lastIndex = set.end;
+      else hasSets = false;
+      yield;
+    } else if (character) terms.push(token === "?" ? ONE : literal(character));
+    else if (token === "*" || !isAnchored || !isWholeName) terms.push(STAR);
+    else if (next === undefined) terms.push(ANYTHING);
+    else {
+      if (terms.at(-1) !== DIRECTORIES) terms.push(DIRECTORIES);
+      tokens.lastIndex += 1;
+    }
+  }
+  return terms;
+}
+
+/** A directory such as `[id]` also stands for itself, up to this length. */
+const OWN_NAME_MAX = 255;
+
+/** The set that begins at `start`; undefined if it never closes. */
+function* setAt(pattern: string, start: number): Generator<undefined, { term: Term; end: number } | undefined> {
+  const isNegated = /[!^]/.test(pattern[start + 1] ?? "");
+  const members = /\[:([a-z]+):\]|\\?(.)(?:-(?!\])\\?(.))?/suy;
+  members.lastIndex = start + (isNegated ? 2 : 1);
+  const classes = new Set<string>();
+  const ranges = new Map<number, number>();
+  for (let count = 1; count === 1 || pattern[members.lastIndex] !== "]"; count++) {
+    if (count % PAUSE_TOKENS === 0) yield;
+    const [member, name, low = "", high = low] = members.exec(pattern) ?? [];
+    if (!member) return undefined;
+    if (name) classes.add(name);
+    // In git, a backward range such as `a-Z` matches only its first character.
+    else ranges.set(codeOf(low), Math.max(ranges.get(codeOf(low)) ?? codeOf(low), codeOf(high)));
+  }
+  const end = members.lastIndex + 1;
+  const names = [...classes];
+  // In git, a set with an unknown class matches nothing.
+  if (!names.every((name) => Object.hasOwn(CLASSES, name))) return { term: choice(), end };
+  const isInRange = searchOf(ranges);
+  const has = (code: number) =>
+    isInRange(code) || names.some((name) => CLASSES[name]?.test(String.fromCodePoint(code)));
+  const term: Term = { is: "character", fits: (code) => code !== SLASH && has(code) !== isNegated };
+  if (end - start > OWN_NAME_MAX || start > PATH_BYTES_MAX) return { term, end };
+  return { term: choice([term], [...pattern.slice(start, end)].map(literal)), end };
+}
+
+/** A binary search in ranges, which are given as their last value by their first one. */
+function searchOf(ranges: ReadonlyMap<number, number>): (code: number) => boolean {
+  const firsts = Uint32Array.from(ranges.keys()).sort();
+  const reaches: number[] = [];
+  for (const first of firsts) reaches.push(Math.max(reaches.at(-1) ?? 0, ranges.get(first) as number));
+  return (code) => {
+    let begun = 0;
+    for (let end = firsts.length; begun < end; ) {
+      const middle = (begun + end) >>> 1;
+      if ((firsts[middle] as number) <= code) begun = middle + 1;
+      else end = middle;
+    }
+    return code <= (reaches[begun - 1] ?? -1);
+  };
+}
