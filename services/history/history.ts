@@ -313,6 +313,11 @@ export class History {
     await this.maintain("upgrade", signal, (run) => upgradeTo3(dependencies, barrier, () => run.compact(), signal));
   }
 
+  /** Gives the volume the feature `path-order`, which keeps version 0.4.0 away. Throws OlderReplicaError. */
+  requirePathOrder(what: string, signal?: AbortSignal): Promise<void> {
+    return beginFeature(this.dependencies, "pathOrder", what, () => this.upgrade(signal));
+  }
+
   /**
    * Comes before anything is stored that version 0.3.0 would misread or drop, and gives the volume the feature
    * `exact-trees`. While such a version runs, it throws OlderReplicaError: "`what` needs the feature …".

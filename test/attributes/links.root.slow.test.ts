@@ -27,7 +27,7 @@ test("a symbolic link keeps its system attributes, or is counted", { skip }, asy
     return stderr;
   };
   const assertKept = (path: string) =>
-    assert.equal(shell(volume, `getfattr -hn trusted.tag --only-values ${path}`), "red");
+    assert.equal(shell(volume, `getfattr -hn trusted.tag --absolute-names --only-values ${path}`), "red");
   shell(volume, "mkdir t; ln -s nowhere t/link; setfattr -hn trusted.tag -v red t/link");
   shell(local, "mkdir other; touch other/file; ln -s file other/link");
   for (const [outside, line, path] of [
@@ -58,7 +58,7 @@ test("a symbolic link keeps its system attributes, or is counted", { skip }, asy
 
 test("a copy between hosts counts chosen owners and labels, and no default ones", { skip }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const [{ volume, replica }, cwd] = await Promise.all([startWorld(cleanup), tempDir(cleanup)]);
+  const [{ volume, replica, client }, cwd] = await Promise.all([startWorld(cleanup), tempDir(cleanup)]);
   const countsOf = async (line: string, env = {}) => {
     const { code, stdout, stderr } = await safefile(["--json", ...line.split(" ")], { ...replica, cwd, env });
     assert.equal(code, 0, stderr);
@@ -75,6 +75,7 @@ test("a copy between hosts counts chosen owners and labels, and no default ones"
   assert.deepEqual(await countsOf("get -r t ordinary"), [0, 0, 0]);
   for (const root of [cwd, volume])
     shell(`${root}/t`, `chown 12 owned; ${label} u:r:key_t:s0 labelled; ${SET_NTACL} w*`);
+  await client.captures.run("t");
   for (const line of ["get -r t chosen", "put -r t put"]) assert.deepEqual(await countsOf(line), [1, 2, 0], line);
   assert.deepEqual(await countsOf("sync t perl", { PATH: `${cwd}/perl` }), [1, 2, 0]);
   assert.equal(shell(volume, "stat -c %a perl/w*"), "600\n");

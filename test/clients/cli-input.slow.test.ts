@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { collect } from "./fake-server.js";
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import { dirname } from "node:path";
@@ -10,6 +9,7 @@ import { libc } from "../../services/volume/native.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
+import { collect } from "./fake-server.js";
 import { runHere } from "./in-process.js";
 
 const cleanup = new Cleanup();
@@ -140,6 +140,9 @@ test("a long .gitignore serves a snapshot, a restore and a schedule with many re
   assert.deepEqual(filesIn("long"), kept);
   for (let at = 0; at < 3; at++)
     await client.snapshots.create("long", `long${at}`, { exclude: [`gitignore://${lines}`] });
+  const manifests = fs.globSync(`${volume}/.safefile/history/**/{manifest*,manifest*/*}`);
+  const largest = Math.max(...manifests.map((file) => fs.statSync(file, { throwIfNoEntry: false })?.size ?? 0));
+  assert(largest > 300_000 && largest < 600_000, `a manifest of ${largest} bytes does not have the list once`);
   assert((await ends(0, "--json snapshot list long")).length < 10_000);
   await ends(0, `capture long --every 1h --keep-last 50 ${flag}`);
   await assert.rejects(client.captures.checkExcludes("long", ["deflated://damaged"]), { reason: "ARGUMENT_INVALID" });

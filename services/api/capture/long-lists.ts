@@ -2,12 +2,20 @@ import { LimitExceededError } from "../../errors/index.js";
 import { LONG_LISTS_BYTES_MAX, longListBytesOf } from "../../model/long-excludes.js";
 import type { ApiDependencies } from "../dependencies.js";
 
-/** For excludes that will be stored. Throws if a new long .gitignore does not fit beside those that the volume has. */
-export async function admitLongLists(on: ApiDependencies, asked: { readonly exclude: readonly string[] }) {
+/**
+ * For excludes that will be stored. Throws if a new long .gitignore does not fit beside those that the volume has, or
+ * while a replica of version 0.4.0 runs, which cannot read it.
+ */
+export async function admitLongLists(
+  on: ApiDependencies,
+  asked: { readonly exclude: readonly string[] },
+  signal: AbortSignal,
+) {
   if (longListBytesOf([asked]) === 0) return;
   const scheduled = (await on.schedules.all()).flatMap(({ schedule }) => schedule?.request ?? []);
   const stored = [...(await on.history.snapshots()), ...scheduled];
-  if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored))) return;
+  if (longListBytesOf([...stored, asked]) <= Math.max(LONG_LISTS_BYTES_MAX, longListBytesOf(stored)))
+    return await on.history.requirePathOrder("An exclude file of over 16 KiB", signal);
   throw new LimitExceededError({
     field: "exclude",
     limit: `${LONG_LISTS_BYTES_MAX} compressed bytes for the different exclude files of all snapshots and schedules`,

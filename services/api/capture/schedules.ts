@@ -31,9 +31,9 @@ export const scheduleHandlers = (on: ApiDependencies): Services["capture"] => ({
     if (Buffer.byteLength(withoutLongLists(tree.exclude).join("")) > GLOB_BYTES_MAX)
       refuse("exclude", `must have at most ${GLOB_BYTES_MAX} bytes in all`);
     const keep = readKeep(sent.keep);
-    await admitLongLists(on, tree);
     const excludeWarnings = await on.excludeCheck.warningsOfText(path, tree.exclude);
     on.mutations.enter();
+    await admitLongLists(on, tree, signal);
     await admitNames(on.history, [tree.path], signal);
     // An older replica would capture without the restore points, and refuse the lines of a .gitignore.
     if (keep || !tree.exclude.every(isPlainGlob))

@@ -15,9 +15,9 @@ export const startCapture =
     const labels = checkLabels(sent.labels, "labels");
     const asked = { ...(await readTree(on, await inServedRelease(on, sent, context))), labels };
     const exclude = await on.schedules.withStored(asked.path, asked.exclude);
-    await admitLongLists(on, asked);
     const excludeWarnings = await on.excludeCheck.warningsOfText(asked.path, asked.exclude);
     on.mutations.enter();
+    await admitLongLists(on, asked, signal);
     await admitNames(on.history, [asked.path], signal);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     signal.throwIfAborted();

@@ -27,9 +27,9 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     const asked = await readWish(request, context.caller.identity);
     const wish = { ...asked, exclude: await dependencies.schedules.withStored(asked.path, asked.exclude) };
     const underLock = readLockId(request.lockId, "lock_id");
-    await admitLongLists(dependencies, asked);
     const ofExcludes = await dependencies.excludeCheck.warningsOfText(asked.path, asked.exclude);
     mutations.enter();
+    await admitLongLists(dependencies, asked, context.signal);
     const permit = context.rights.permit(context.caller);
     const shown = async (made: Snapshot) => ({
       snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),

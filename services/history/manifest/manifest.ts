@@ -220,7 +220,7 @@ export function encodeManifest(name: string, manifest: Manifest): Buffer {
   // A manifest that does not read would close the whole history.
   Manifest.parse(fields);
   // Version 0.4.0 could remove the snapshot to whose list others refer. It does not run with this feature.
-  const stored = "pathOrder" in manifest ? withSharedLists(fields) : fields;
+  const stored = manifest.pathOrder ? withSharedLists(fields) : fields;
   const json = `${JSON.stringify({ name, ...stored })}\n`;
   return Buffer.from(withChecksum(json));
 }
