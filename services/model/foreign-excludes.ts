@@ -109,8 +109,10 @@ export const patternsIn = (exclude: readonly string[]): Pattern[] =>
     return tree === undefined ? texts.map((each) => ({ text: each, isLine })) : [];
   });
 
-const sentenceOf = (text: string, why: string): string =>
-  `The exclude ${JSON.stringify(text.slice(0, SHOWN_LENGTH_MAX))} ${why.slice(0, 2 * SHOWN_LENGTH_MAX)}.`.toWellFormed();
+function sentenceOf(text: string, why: string): string {
+  const shown = JSON.stringify(text.slice(0, SHOWN_LENGTH_MAX));
+  return `The exclude ${shown} ${why.slice(0, 2 * SHOWN_LENGTH_MAX).toWellFormed()}.`;
+}
 
 export function syntaxWarningOf({ text, isLine }: Pattern): string | undefined {
   const form = formOf({ text: text.replace(/^!/, ""), isLine });

@@ -41,6 +41,13 @@ export interface Loan {
 /** A loan takes about as much room as a content of this size. */
 export const LENT_BYTES_MIN = 256;
 
+/**
+ * Whether a content may be a delta base although it is smaller. The first capture after version 0.4.0 adds system
+ * attributes to such records, and must store no content again.
+ */
+export const lendsAtAnySize = (content: { readonly sizeBytes: number; readonly systemXattrs: unknown } | undefined) =>
+  content !== undefined && content.sizeBytes > 0 && content.systemXattrs === undefined;
+
 export const isLent = ({ source }: Run<unknown>): boolean => source === undefined;
 export const lengthOf = (runs: readonly { readonly length: number }[]): number =>
   runs.reduce((sum, { length }) => sum + length, 0);

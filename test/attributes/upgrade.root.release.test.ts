@@ -20,13 +20,15 @@ test("the first capture after 0.4.0 adds attributes without contents, and older 
   shell(
     volume,
     `mkdir -p t/d; cd t; head -c 9M /dev/urandom >large; head -c 500K /dev/urandom >small
-    echo x | tee written program >plain; ${SET_NTACL} d large small written; ${SET_CAPABILITY} program`,
+    echo x | tee written program >plain; ${SET_NTACL} d large small written; ${SET_CAPABILITY} program
+    mkdir ../tiny; cd ../tiny; head -c 250000 /dev/urandom | split -b 250; ${SET_NTACL} *`,
   );
   const all = () =>
     Promise.all(["d", "large", "small", "written", "program"].map((n) => attributesAt(`${volume}/t/${n}`)));
   const before = await all();
   const older = await startReplica({ ...options, main });
   await succeeds(older, "snapshot create t old");
+  await succeeds(older, "capture tiny");
   await older.stop();
 
   const replica = await startReplica(options);
@@ -38,6 +40,14 @@ test("the first capture after 0.4.0 adds attributes without contents, and older 
   await succeeds(replica, "snapshot create t new");
   assert(storedKiB() - beforeKiB < 200, `${storedKiB() - beforeKiB} KiB more`);
   assert.equal((await client.stat("t/plain")).revision, 1n);
+
+  const packs = () => shell(volume, "stat -c '%s %n' .safefile/history/packs/* | grep -v heads").split("\n");
+  const earlier = packs();
+  await succeeds(replica, "snapshot create tiny tiny");
+  const addedBytes = packs().reduce((sum, each) => sum + (earlier.includes(each) ? 0 : Number.parseInt(each, 10)), 0);
+  assert(addedBytes > 0 && addedBytes < 200_000, `${addedBytes} bytes more for 250,000 bytes in small files`);
+  await succeeds(replica, "restore tiny --snapshot tiny --to back");
+  shell(volume, "diff -r tiny back");
 
   shell(volume, "echo ruined >t/small; chmod 777 t/d");
   await succeeds(replica, "restore t --snapshot old");

@@ -3,7 +3,7 @@ import { Delta, NoLoanError } from "../../history/loans/delta.js";
 import { type Lender, PackedLenders } from "../../history/loans/lender.js";
 import { WHOLE_BYTES_MAX } from "../../history/packs/chunker.js";
 import { sameBytes } from "../../model/content.js";
-import { keyOf, LENT_BYTES_MIN, lentRange, type RevisionId } from "../../model/loan.js";
+import { keyOf, LENT_BYTES_MIN, lendsAtAnySize, lentRange, type RevisionId } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import type { Entry } from "../../volume/scan/scanner.js";
@@ -53,9 +53,11 @@ export class Lenders implements AsyncDisposable {
     if (found && !found.bytes && item.head && this.mayCool) await this.cool(item);
     const { head, isHot } = item;
     const { stat, sha256 } = fileOf(item) ?? {};
-    if (!stat || isHot || stat.sizeBytes < LENT_BYTES_MIN) return undefined;
+    if (!stat || isHot) return undefined;
     const own =
       head?.type === "file" ? { operation: head.operation, path: head.path, revision: head.revision } : undefined;
+    if (stat.sizeBytes < LENT_BYTES_MIN)
+      return item.isMinor && lendsAtAnySize(item.record?.change.content) ? await this.whole(item, own) : undefined;
     const isOwnDigest = head && sha256 && sameBytes(head.sha256, sha256);
     const tried = new Set<string>();
     const compared = async (id: RevisionId | undefined) =>

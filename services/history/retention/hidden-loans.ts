@@ -24,7 +24,7 @@ export class HiddenLoans {
   async lendersAmong(manifest: Manifest, changes: readonly Expired[]): Promise<Set<Expired>> {
     // Captures and large transactions borrow from smaller files than journals do.
     const bytesMin = Math.min(LENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
-    const large = changes.filter(({ sizeBytes }) => sizeBytes >= bytesMin);
+    const large = changes.filter(({ sizeBytes, mayLend }) => mayLend || sizeBytes >= bytesMin);
     const packs = large.length > 0 ? await this.hidingIn(manifest) : [];
     // A pack is named after the generation before the one in which it first counted.
     return new Set(large.filter(({ generation }) => packs.some(({ name }) => generation <= numberOf(name) + 1)));

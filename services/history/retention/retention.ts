@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { lendsAtAnySize } from "../../model/loan.js";
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
@@ -30,10 +31,12 @@ export interface Stretch
   readonly foundMs?: number | undefined;
   /** It is unsteady or minor, and must displace no other change. */
   readonly isLight?: boolean;
+  /** See `lendsAtAnySize`. */
+  readonly mayLend?: boolean;
 }
 
 /** A change that retention does not keep. */
-export interface Expired extends Lifetime, Reign {
+export interface Expired extends Lifetime, Reign, Pick<Stretch, "mayLend"> {
   readonly path: FilePath;
   readonly pack: string;
   /** In a captured tree: when the change that another program made next was found. Points until then still have this one. */
@@ -90,7 +93,7 @@ export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonl
   let untilGeneration = Number.POSITIVE_INFINITY;
   let untilFoundMs: number | undefined;
   const isCaptured = manifest.captures?.some((tree) => isWithin(path, tree.path));
-  for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs } of stretches.toSorted(
+  for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs, mayLend } of stretches.toSorted(
     (left, right) => right.first - left.first,
   )) {
     if (last > packedLast) continue;
@@ -106,6 +109,7 @@ export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonl
         untilMs: Math.max(untilMs, firstTimeMs),
         generation,
         untilGeneration,
+        ...(mayLend && { mayLend }),
         ...(isCaptured && untilFoundMs && { untilFoundMs }),
       });
     untilFoundMs = foundMs;
@@ -220,6 +224,7 @@ const stretchesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): Str
     isLight: record.changes.some(
       ({ content, captured, external }) => !external && (content?.isUnsteady || captured?.isMinor),
     ),
+    mayLend: record.changes.some(({ content }) => lendsAtAnySize(content)),
     generation: generation ?? 0,
   })),
   ...ranges
