@@ -159,6 +159,7 @@ export class Reading {
     path: string,
     { sizeBytes: size, warnings, pointNote, unsteady, chunks }: Export,
     call: Call,
+    skipsDigest: boolean,
     excludeWarnings: string[],
   ): AsyncGenerator<DownloadMessage> {
     const sizeBytes = BigInt(size);
@@ -171,9 +172,9 @@ export class Reading {
       excludeWarnings,
       ...marks,
     });
-    const digest = createHash("sha256");
+    const digest = skipsDigest ? undefined : createHash("sha256");
     const sentBytes = yield* chunksOf(chunks, [0, size], call, digest);
-    yield trailerOf(sentBytes, digest.digest());
+    yield trailerOf(sentBytes, digest?.digest());
   }
 }
 
