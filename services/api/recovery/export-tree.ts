@@ -16,6 +16,7 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
     const path = found?.path ? canonicalDirectory(redirected(request, { path: found.path }, context).path) : named;
     const include = await checkGlobs(request.include, "include");
     const exclude = await checkGlobs(request.exclude, "exclude");
+    const excludeWarnings = await dependencies.excludeCheck.warningsOfText(path, exclude);
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     const hold = incarnation.nextOperation();
     try {
@@ -28,7 +29,7 @@ export function exportTree(dependencies: ApiDependencies): Handler<"exportTree">
       using drawn = drawFor(rights.permit(caller), "exports");
       const wanted = { path, archivedPath: named, point, include, exclude, allowIncomplete, skipDigests };
       await using archive = await exports.open(wanted, signal, drawn.resize);
-      yield* reading.archive(named, archive, { signal }, skipDigests);
+      yield* reading.archive(named, archive, { signal }, skipDigests, excludeWarnings);
     } finally {
       if (point) await history.release(hold).catch(() => undefined);
     }

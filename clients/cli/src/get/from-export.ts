@@ -19,6 +19,7 @@ export async function fromExport({ client, output, signal }: CommandContext, cop
       skipDigests: true,
       signal,
     });
+    copy.report.losses.defaults = download.defaultOwnership;
     // Only the listing marks all of them.
     if (download.unsteady.count > download.unsteady.paths.length) return false;
     output.pointNote(download.pointNote);
