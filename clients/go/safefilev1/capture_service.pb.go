@@ -694,8 +694,10 @@ type Capture struct {
 	Scheduled bool `protobuf:"varint,12,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	// Once it has ended: the first 100 files that have got an unsteady revision. Empty in lists.
 	UnsteadyPaths []string `protobuf:"bytes,40,rep,name=unsteady_paths,json=unsteadyPaths,proto3" json:"unsteady_paths,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// For people: the first 10 excludes that are in the syntax of another tool, or seem to be paths of a host.
+	ExcludeWarnings []string `protobuf:"bytes,70,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Capture) Reset() {
@@ -815,6 +817,13 @@ func (x *Capture) GetScheduled() bool {
 func (x *Capture) GetUnsteadyPaths() []string {
 	if x != nil {
 		return x.UnsteadyPaths
+	}
+	return nil
+}
+
+func (x *Capture) GetExcludeWarnings() []string {
+	if x != nil {
+		return x.ExcludeWarnings
 	}
 	return nil
 }
@@ -1432,6 +1441,8 @@ type StatusSummary struct {
 	DirectoriesUnrestorable int64 `protobuf:"varint,60,opt,name=directories_unrestorable,json=directoriesUnrestorable,proto3" json:"directories_unrestorable,omitempty"`
 	// For people: the first of those with the cause, and whether a restore of the whole tree would lack space.
 	RestoreWarnings []string `protobuf:"bytes,61,rep,name=restore_warnings,json=restoreWarnings,proto3" json:"restore_warnings,omitempty"`
+	// As in Capture. Only in the summary.
+	ExcludeWarnings []string `protobuf:"bytes,70,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1578,6 +1589,13 @@ func (x *StatusSummary) GetRestoreWarnings() []string {
 	return nil
 }
 
+func (x *StatusSummary) GetExcludeWarnings() []string {
+	if x != nil {
+		return x.ExcludeWarnings
+	}
+	return nil
+}
+
 // One event of a comparison.
 type GetStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1715,9 +1733,11 @@ type CaptureSchedule struct {
 	// Its newest capture. Unset before the first one.
 	LastCapture *Capture `protobuf:"bytes,6,opt,name=last_capture,json=lastCapture,proto3" json:"last_capture,omitempty"`
 	// Which of its captures it keeps as snapshots. Unset means none.
-	Keep          *RestorePoints `protobuf:"bytes,7,opt,name=keep,proto3" json:"keep,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Keep *RestorePoints `protobuf:"bytes,7,opt,name=keep,proto3" json:"keep,omitempty"`
+	// As in Capture.
+	ExcludeWarnings []string `protobuf:"bytes,70,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *CaptureSchedule) Reset() {
@@ -1795,6 +1815,13 @@ func (x *CaptureSchedule) GetLastCapture() *Capture {
 func (x *CaptureSchedule) GetKeep() *RestorePoints {
 	if x != nil {
 		return x.Keep
+	}
+	return nil
+}
+
+func (x *CaptureSchedule) GetExcludeWarnings() []string {
+	if x != nil {
+		return x.ExcludeWarnings
 	}
 	return nil
 }
@@ -1889,7 +1916,7 @@ type SetCaptureScheduleRequest struct {
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The tree. Empty means the whole volume.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore counts by its compressed size.
+	// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
 	// Captures, snapshots and GetStatus of the tree use them, too.
 	Exclude []string `protobuf:"bytes,3,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// The time from the start of one capture to the start of the next: from 1 second to 7 days. Required.
@@ -2527,7 +2554,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x18\n" +
-	"\askipped\x18\x05 \x01(\bR\askipped\"\xb1\x04\n" +
+	"\askipped\x18\x05 \x01(\bR\askipped\"\xdc\x04\n" +
 	"\aCapture\x12\x1d\n" +
 	"\n" +
 	"capture_id\x18\x01 \x01(\tR\tcaptureId\x12:\n" +
@@ -2544,7 +2571,8 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	" \x01(\tR\bidentity\x12\x1c\n" +
 	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\x12\x1c\n" +
 	"\tscheduled\x18\f \x01(\bR\tscheduled\x12%\n" +
-	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\"2\n" +
+	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x12)\n" +
+	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\"2\n" +
 	"\x11GetCaptureRequest\x12\x1d\n" +
 	"\n" +
 	"capture_id\x18\x01 \x01(\tR\tcaptureId\"D\n" +
@@ -2584,7 +2612,7 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\n" +
 	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12#\n" +
 	"\rentries_below\x18\x05 \x01(\x03R\fentriesBelow\x12\x1a\n" +
-	"\bunsteady\x18( \x01(\bR\bunsteady\"\x92\x05\n" +
+	"\bunsteady\x18( \x01(\bR\bunsteady\"\xbd\x05\n" +
 	"\rStatusSummary\x12)\n" +
 	"\x10entries_examined\x18\x01 \x01(\x03R\x0fentriesExamined\x12/\n" +
 	"\x13entries_unprotected\x18\x02 \x01(\x03R\x12entriesUnprotected\x12'\n" +
@@ -2605,13 +2633,14 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"alarm_open\x18\x1f \x01(\bR\talarmOpen\x12\x12\n" +
 	"\x04safe\x18  \x01(\bR\x04safe\x129\n" +
 	"\x18directories_unrestorable\x18< \x01(\x03R\x17directoriesUnrestorable\x12)\n" +
-	"\x10restore_warnings\x18= \x03(\tR\x0frestoreWarnings\"\xf9\x01\n" +
+	"\x10restore_warnings\x18= \x03(\tR\x0frestoreWarnings\x12)\n" +
+	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\"\xf9\x01\n" +
 	"\x11GetStatusResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x18.safefile.v1.StatusEntryH\x00R\x05entry\x127\n" +
 	"\aproblem\x18\x02 \x01(\v2\x1b.safefile.v1.CaptureProblemH\x00R\aproblem\x128\n" +
 	"\bprogress\x18\x03 \x01(\v2\x1a.safefile.v1.StatusSummaryH\x00R\bprogress\x126\n" +
 	"\asummary\x18\x04 \x01(\v2\x1a.safefile.v1.StatusSummaryH\x00R\asummaryB\a\n" +
-	"\x05event\"\xb8\x02\n" +
+	"\x05event\"\xe3\x02\n" +
 	"\x0fCaptureSchedule\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\aexclude\x18\x02 \x03(\tR\aexclude\x125\n" +
@@ -2620,7 +2649,8 @@ const file_safefile_v1_capture_service_proto_rawDesc = "" +
 	"\vupdate_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"updateTime\x127\n" +
 	"\flast_capture\x18\x06 \x01(\v2\x14.safefile.v1.CaptureR\vlastCapture\x12.\n" +
-	"\x04keep\x18\a \x01(\v2\x1a.safefile.v1.RestorePointsR\x04keep\"\x83\x01\n" +
+	"\x04keep\x18\a \x01(\v2\x1a.safefile.v1.RestorePointsR\x04keep\x12)\n" +
+	"\x10exclude_warnings\x18F \x03(\tR\x0fexcludeWarnings\"\x83\x01\n" +
 	"\rRestorePoints\x12\x12\n" +
 	"\x04last\x18\x01 \x01(\x05R\x04last\x12\x16\n" +
 	"\x06hourly\x18\x02 \x01(\x05R\x06hourly\x12\x14\n" +

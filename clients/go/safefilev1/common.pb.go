@@ -543,7 +543,9 @@ type FileInfo struct {
 	// Set if the entry has ACLs, extended attributes other than a security label, or setuid, setgid or sticky bits: the
 	// permission bits for a copy without those, with which nobody gains a right. With an ACL, the group bits of `mode`
 	// are its mask. Unset in lists, and from a server up to version 0.4.0.
-	PlainMode     *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
+	PlainMode *uint32 `protobuf:"varint,70,opt,name=plain_mode,json=plainMode,proto3,oneof" json:"plain_mode,omitempty"`
+	// The type in its SELinux label. Unset without a label, in lists, and from a server up to version 0.4.0.
+	SelinuxType   *string `protobuf:"bytes,71,opt,name=selinux_type,json=selinuxType,proto3,oneof" json:"selinux_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -709,6 +711,13 @@ func (x *FileInfo) GetPlainMode() uint32 {
 		return *x.PlainMode
 	}
 	return 0
+}
+
+func (x *FileInfo) GetSelinuxType() string {
+	if x != nil && x.SelinuxType != nil {
+		return *x.SelinuxType
+	}
+	return ""
 }
 
 // The immutable content and attributes of a path after one operation.
@@ -1450,8 +1459,14 @@ type ContentHeader struct {
 	UnsteadyPaths []string `protobuf:"bytes,40,rep,name=unsteady_paths,json=unsteadyPaths,proto3" json:"unsteady_paths,omitempty"`
 	// How many there are in all.
 	UnsteadyCount int64 `protobuf:"varint,41,opt,name=unsteady_count,json=unsteadyCount,proto3" json:"unsteady_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Set with `revision`. A server up to version 0.4.0 sets neither this nor the next two fields.
+	RevisionOwnership *Ownership `protobuf:"bytes,70,opt,name=revision_ownership,json=revisionOwnership,proto3" json:"revision_ownership,omitempty"`
+	// What a new file of the service gets. A client that drops another owner or label should tell its user.
+	DefaultOwnership *Ownership `protobuf:"bytes,71,opt,name=default_ownership,json=defaultOwnership,proto3" json:"default_ownership,omitempty"`
+	// For ExportTree: as in Capture. Unlike `warnings`, these do not mean that the archive is incomplete.
+	ExcludeWarnings []string `protobuf:"bytes,72,rep,name=exclude_warnings,json=excludeWarnings,proto3" json:"exclude_warnings,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ContentHeader) Reset() {
@@ -1540,6 +1555,91 @@ func (x *ContentHeader) GetUnsteadyCount() int64 {
 	return 0
 }
 
+func (x *ContentHeader) GetRevisionOwnership() *Ownership {
+	if x != nil {
+		return x.RevisionOwnership
+	}
+	return nil
+}
+
+func (x *ContentHeader) GetDefaultOwnership() *Ownership {
+	if x != nil {
+		return x.DefaultOwnership
+	}
+	return nil
+}
+
+func (x *ContentHeader) GetExcludeWarnings() []string {
+	if x != nil {
+		return x.ExcludeWarnings
+	}
+	return nil
+}
+
+// The attributes of an entry that have a meaning only on the hosts of the volume.
+type Ownership struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of its user.
+	Uid uint32 `protobuf:"varint,1,opt,name=uid,proto3" json:"uid,omitempty"`
+	// The id of its group.
+	Gid uint32 `protobuf:"varint,2,opt,name=gid,proto3" json:"gid,omitempty"`
+	// The type in its SELinux label. Empty without a label.
+	SelinuxType   string `protobuf:"bytes,3,opt,name=selinux_type,json=selinuxType,proto3" json:"selinux_type,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ownership) Reset() {
+	*x = Ownership{}
+	mi := &file_safefile_v1_common_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ownership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ownership) ProtoMessage() {}
+
+func (x *Ownership) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_common_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ownership.ProtoReflect.Descriptor instead.
+func (*Ownership) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Ownership) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Ownership) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *Ownership) GetSelinuxType() string {
+	if x != nil {
+		return x.SelinuxType
+	}
+	return ""
+}
+
 // A piece of content. Chunks come in order and without gaps.
 type ContentChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1555,7 +1655,7 @@ type ContentChunk struct {
 
 func (x *ContentChunk) Reset() {
 	*x = ContentChunk{}
-	mi := &file_safefile_v1_common_proto_msgTypes[8]
+	mi := &file_safefile_v1_common_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1667,7 @@ func (x *ContentChunk) String() string {
 func (*ContentChunk) ProtoMessage() {}
 
 func (x *ContentChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[8]
+	mi := &file_safefile_v1_common_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1680,7 @@ func (x *ContentChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentChunk.ProtoReflect.Descriptor instead.
 func (*ContentChunk) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{8}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ContentChunk) GetData() []byte {
@@ -1617,7 +1717,7 @@ type ContentTrailer struct {
 
 func (x *ContentTrailer) Reset() {
 	*x = ContentTrailer{}
-	mi := &file_safefile_v1_common_proto_msgTypes[9]
+	mi := &file_safefile_v1_common_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1629,7 +1729,7 @@ func (x *ContentTrailer) String() string {
 func (*ContentTrailer) ProtoMessage() {}
 
 func (x *ContentTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[9]
+	mi := &file_safefile_v1_common_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1642,7 +1742,7 @@ func (x *ContentTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContentTrailer.ProtoReflect.Descriptor instead.
 func (*ContentTrailer) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{9}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ContentTrailer) GetSha256() []byte {
@@ -1696,7 +1796,7 @@ type Incident struct {
 
 func (x *Incident) Reset() {
 	*x = Incident{}
-	mi := &file_safefile_v1_common_proto_msgTypes[10]
+	mi := &file_safefile_v1_common_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1808,7 @@ func (x *Incident) String() string {
 func (*Incident) ProtoMessage() {}
 
 func (x *Incident) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[10]
+	mi := &file_safefile_v1_common_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1821,7 @@ func (x *Incident) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Incident.ProtoReflect.Descriptor instead.
 func (*Incident) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{10}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Incident) GetIncidentId() string {
@@ -1854,7 +1954,7 @@ type Alarm struct {
 
 func (x *Alarm) Reset() {
 	*x = Alarm{}
-	mi := &file_safefile_v1_common_proto_msgTypes[11]
+	mi := &file_safefile_v1_common_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1966,7 @@ func (x *Alarm) String() string {
 func (*Alarm) ProtoMessage() {}
 
 func (x *Alarm) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[11]
+	mi := &file_safefile_v1_common_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1979,7 @@ func (x *Alarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alarm.ProtoReflect.Descriptor instead.
 func (*Alarm) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Alarm) GetFiles() int64 {
@@ -1973,7 +2073,7 @@ type AlarmEvidence struct {
 
 func (x *AlarmEvidence) Reset() {
 	*x = AlarmEvidence{}
-	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	mi := &file_safefile_v1_common_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2085,7 @@ func (x *AlarmEvidence) String() string {
 func (*AlarmEvidence) ProtoMessage() {}
 
 func (x *AlarmEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[12]
+	mi := &file_safefile_v1_common_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2098,7 @@ func (x *AlarmEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlarmEvidence.ProtoReflect.Descriptor instead.
 func (*AlarmEvidence) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AlarmEvidence) GetKind() AlarmEvidenceKind {
@@ -2060,7 +2160,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_safefile_v1_common_proto_msgTypes[13]
+	mi := &file_safefile_v1_common_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2072,7 +2172,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_common_proto_msgTypes[13]
+	mi := &file_safefile_v1_common_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2085,7 +2185,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_common_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_common_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Point) GetKind() isPoint_Kind {
@@ -2154,7 +2254,7 @@ var File_safefile_v1_common_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_common_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd4\x05\n" +
+	"\x18safefile/v1/common.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8d\x06\n" +
 	"\bFileInfo\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12)\n" +
@@ -2180,13 +2280,15 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"hardLinkId\x12!\n" +
 	"\frelease_path\x182 \x01(\tR\vreleasePath\x12\"\n" +
 	"\n" +
-	"plain_mode\x18F \x01(\rH\x02R\tplainMode\x88\x01\x01\x1a9\n" +
+	"plain_mode\x18F \x01(\rH\x02R\tplainMode\x88\x01\x01\x12&\n" +
+	"\fselinux_type\x18G \x01(\tH\x03R\vselinuxType\x88\x01\x01\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
 	"\x04_uidB\x06\n" +
 	"\x04_gidB\r\n" +
-	"\v_plain_mode\"\xc3\a\n" +
+	"\v_plain_modeB\x0f\n" +
+	"\r_selinux_type\"\xc3\a\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -2264,7 +2366,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	" \x01(\x03R\rownersNotKept\x12\x1a\n" +
 	"\bwarnings\x18\v \x03(\tR\bwarnings\x12.\n" +
 	"\x13attributes_not_kept\x18F \x01(\x03R\x11attributesNotKept\x12#\n" +
-	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\"\xad\x02\n" +
+	"\rmodes_widened\x18G \x01(\x03R\fmodesWidened\"\xe4\x03\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +
@@ -2276,7 +2378,14 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"point_note\x18\n" +
 	" \x01(\tR\tpointNote\x12%\n" +
 	"\x0eunsteady_paths\x18( \x03(\tR\runsteadyPaths\x12%\n" +
-	"\x0eunsteady_count\x18) \x01(\x03R\runsteadyCount\"b\n" +
+	"\x0eunsteady_count\x18) \x01(\x03R\runsteadyCount\x12E\n" +
+	"\x12revision_ownership\x18F \x01(\v2\x16.safefile.v1.OwnershipR\x11revisionOwnership\x12C\n" +
+	"\x11default_ownership\x18G \x01(\v2\x16.safefile.v1.OwnershipR\x10defaultOwnership\x12)\n" +
+	"\x10exclude_warnings\x18H \x03(\tR\x0fexcludeWarnings\"R\n" +
+	"\tOwnership\x12\x10\n" +
+	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x02 \x01(\rR\x03gid\x12!\n" +
+	"\fselinux_type\x18\x03 \x01(\tR\vselinuxType\"b\n" +
 	"\fContentChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1b\n" +
@@ -2406,7 +2515,7 @@ func file_safefile_v1_common_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_common_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_safefile_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_safefile_v1_common_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_safefile_v1_common_proto_goTypes = []any{
 	(Outcome)(0),                  // 0: safefile.v1.Outcome
 	(Stage)(0),                    // 1: safefile.v1.Stage
@@ -2422,52 +2531,55 @@ var file_safefile_v1_common_proto_goTypes = []any{
 	(*StageTiming)(nil),           // 11: safefile.v1.StageTiming
 	(*MutationResult)(nil),        // 12: safefile.v1.MutationResult
 	(*ContentHeader)(nil),         // 13: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),          // 14: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),        // 15: safefile.v1.ContentTrailer
-	(*Incident)(nil),              // 16: safefile.v1.Incident
-	(*Alarm)(nil),                 // 17: safefile.v1.Alarm
-	(*AlarmEvidence)(nil),         // 18: safefile.v1.AlarmEvidence
-	(*Point)(nil),                 // 19: safefile.v1.Point
-	nil,                           // 20: safefile.v1.FileInfo.XattrsEntry
-	nil,                           // 21: safefile.v1.Revision.LabelsEntry
-	nil,                           // 22: safefile.v1.MutationOptions.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 23: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
+	(*Ownership)(nil),             // 14: safefile.v1.Ownership
+	(*ContentChunk)(nil),          // 15: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),        // 16: safefile.v1.ContentTrailer
+	(*Incident)(nil),              // 17: safefile.v1.Incident
+	(*Alarm)(nil),                 // 18: safefile.v1.Alarm
+	(*AlarmEvidence)(nil),         // 19: safefile.v1.AlarmEvidence
+	(*Point)(nil),                 // 20: safefile.v1.Point
+	nil,                           // 21: safefile.v1.FileInfo.XattrsEntry
+	nil,                           // 22: safefile.v1.Revision.LabelsEntry
+	nil,                           // 23: safefile.v1.MutationOptions.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
 }
 var file_safefile_v1_common_proto_depIdxs = []int32{
 	2,  // 0: safefile.v1.FileInfo.type:type_name -> safefile.v1.FileType
-	23, // 1: safefile.v1.FileInfo.update_time:type_name -> google.protobuf.Timestamp
-	20, // 2: safefile.v1.FileInfo.xattrs:type_name -> safefile.v1.FileInfo.XattrsEntry
+	24, // 1: safefile.v1.FileInfo.update_time:type_name -> google.protobuf.Timestamp
+	21, // 2: safefile.v1.FileInfo.xattrs:type_name -> safefile.v1.FileInfo.XattrsEntry
 	3,  // 3: safefile.v1.Revision.kind:type_name -> safefile.v1.RevisionKind
-	23, // 4: safefile.v1.Revision.create_time:type_name -> google.protobuf.Timestamp
-	21, // 5: safefile.v1.Revision.labels:type_name -> safefile.v1.Revision.LabelsEntry
-	23, // 6: safefile.v1.Revision.update_time:type_name -> google.protobuf.Timestamp
+	24, // 4: safefile.v1.Revision.create_time:type_name -> google.protobuf.Timestamp
+	22, // 5: safefile.v1.Revision.labels:type_name -> safefile.v1.Revision.LabelsEntry
+	24, // 6: safefile.v1.Revision.update_time:type_name -> google.protobuf.Timestamp
 	8,  // 7: safefile.v1.Revision.moved_from:type_name -> safefile.v1.MoveEnd
 	8,  // 8: safefile.v1.Revision.moved_to:type_name -> safefile.v1.MoveEnd
 	9,  // 9: safefile.v1.MutationOptions.precondition:type_name -> safefile.v1.Precondition
-	24, // 10: safefile.v1.MutationOptions.lock_wait:type_name -> google.protobuf.Duration
-	22, // 11: safefile.v1.MutationOptions.labels:type_name -> safefile.v1.MutationOptions.LabelsEntry
+	25, // 10: safefile.v1.MutationOptions.lock_wait:type_name -> google.protobuf.Duration
+	23, // 11: safefile.v1.MutationOptions.labels:type_name -> safefile.v1.MutationOptions.LabelsEntry
 	1,  // 12: safefile.v1.StageTiming.stage:type_name -> safefile.v1.Stage
-	24, // 13: safefile.v1.StageTiming.duration:type_name -> google.protobuf.Duration
+	25, // 13: safefile.v1.StageTiming.duration:type_name -> google.protobuf.Duration
 	6,  // 14: safefile.v1.MutationResult.file:type_name -> safefile.v1.FileInfo
 	7,  // 15: safefile.v1.MutationResult.revision:type_name -> safefile.v1.Revision
 	11, // 16: safefile.v1.MutationResult.stages:type_name -> safefile.v1.StageTiming
 	6,  // 17: safefile.v1.ContentHeader.file:type_name -> safefile.v1.FileInfo
 	7,  // 18: safefile.v1.ContentHeader.revision:type_name -> safefile.v1.Revision
-	4,  // 19: safefile.v1.Incident.kind:type_name -> safefile.v1.IncidentKind
-	23, // 20: safefile.v1.Incident.create_time:type_name -> google.protobuf.Timestamp
-	23, // 21: safefile.v1.Incident.resolve_time:type_name -> google.protobuf.Timestamp
-	0,  // 22: safefile.v1.Incident.outcome:type_name -> safefile.v1.Outcome
-	17, // 23: safefile.v1.Incident.alarm:type_name -> safefile.v1.Alarm
-	23, // 24: safefile.v1.Alarm.snapshot_time:type_name -> google.protobuf.Timestamp
-	18, // 25: safefile.v1.Alarm.evidence:type_name -> safefile.v1.AlarmEvidence
-	5,  // 26: safefile.v1.AlarmEvidence.kind:type_name -> safefile.v1.AlarmEvidenceKind
-	23, // 27: safefile.v1.Point.time:type_name -> google.protobuf.Timestamp
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	14, // 19: safefile.v1.ContentHeader.revision_ownership:type_name -> safefile.v1.Ownership
+	14, // 20: safefile.v1.ContentHeader.default_ownership:type_name -> safefile.v1.Ownership
+	4,  // 21: safefile.v1.Incident.kind:type_name -> safefile.v1.IncidentKind
+	24, // 22: safefile.v1.Incident.create_time:type_name -> google.protobuf.Timestamp
+	24, // 23: safefile.v1.Incident.resolve_time:type_name -> google.protobuf.Timestamp
+	0,  // 24: safefile.v1.Incident.outcome:type_name -> safefile.v1.Outcome
+	18, // 25: safefile.v1.Incident.alarm:type_name -> safefile.v1.Alarm
+	24, // 26: safefile.v1.Alarm.snapshot_time:type_name -> google.protobuf.Timestamp
+	19, // 27: safefile.v1.Alarm.evidence:type_name -> safefile.v1.AlarmEvidence
+	5,  // 28: safefile.v1.AlarmEvidence.kind:type_name -> safefile.v1.AlarmEvidenceKind
+	24, // 29: safefile.v1.Point.time:type_name -> google.protobuf.Timestamp
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_common_proto_init() }
@@ -2478,8 +2590,8 @@ func file_safefile_v1_common_proto_init() {
 	file_safefile_v1_common_proto_msgTypes[0].OneofWrappers = []any{}
 	file_safefile_v1_common_proto_msgTypes[1].OneofWrappers = []any{}
 	file_safefile_v1_common_proto_msgTypes[3].OneofWrappers = []any{}
-	file_safefile_v1_common_proto_msgTypes[8].OneofWrappers = []any{}
-	file_safefile_v1_common_proto_msgTypes[13].OneofWrappers = []any{
+	file_safefile_v1_common_proto_msgTypes[9].OneofWrappers = []any{}
+	file_safefile_v1_common_proto_msgTypes[14].OneofWrappers = []any{
 		(*Point_Time)(nil),
 		(*Point_Operation)(nil),
 		(*Point_Snapshot)(nil),
@@ -2490,7 +2602,7 @@ func file_safefile_v1_common_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_common_proto_rawDesc), len(file_safefile_v1_common_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

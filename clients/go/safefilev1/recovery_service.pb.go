@@ -166,7 +166,7 @@ const (
 	RestoreAction_RESTORE_ACTION_UNSPECIFIED RestoreAction = 0
 	// The file was written.
 	RestoreAction_RESTORE_ACTION_RESTORED RestoreAction = 1
-	// The file was right already.
+	// The file was right already. Beyond the first 10,000 such files, a job that is no dry run may only count them.
 	RestoreAction_RESTORE_ACTION_UNCHANGED RestoreAction = 2
 	// The file was left as it was, because of the policy.
 	RestoreAction_RESTORE_ACTION_KEPT RestoreAction = 3
@@ -1526,8 +1526,9 @@ type StartRestoreRequest struct {
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
 	// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-	// to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
-	// deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
+	// to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+	// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
+	// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
 	// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
 	// Their contents stay as revisions. A file that another program created, and changed since the point, may have
@@ -2242,7 +2243,8 @@ type RestoreRoom struct {
 	FreeBytes int64 `protobuf:"varint,2,opt,name=free_bytes,json=freeBytes,proto3" json:"free_bytes,omitempty"`
 	// What the replaced files take as new revisions.
 	KeptBytes int64 `protobuf:"varint,3,opt,name=kept_bytes,json=keptBytes,proto3" json:"kept_bytes,omitempty"`
-	// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`.
+	// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`. It is also false if
+	// the bytes fit and the inodes do not.
 	Fits          bool `protobuf:"varint,4,opt,name=fits,proto3" json:"fits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2522,7 +2524,7 @@ type Restore struct {
 	Identity string `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
 	// How often it was interrupted and taken over.
 	Takeovers int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
-	// For people: for example, the snapshot may hold damage, or has only a link.
+	// For people: for example, the snapshot may hold damage or has only a link, or an exclude has a foreign syntax.
 	Warnings      []string `protobuf:"bytes,30,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4561,8 +4563,12 @@ type ExportTreeRequest struct {
 	// Leaves out what cannot be exported, and lists it in the header's `warnings`: special files, names
 	// that are no valid paths, and files whose content at the point is not known or not kept.
 	AllowIncomplete bool `protobuf:"varint,7,opt,name=allow_incomplete,json=allowIncomplete,proto3" json:"allow_incomplete,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
+	// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
+	// Replicas before version 0.5.0 ignore it, which costs only time.
+	SkipDigests   bool `protobuf:"varint,9,opt,name=skip_digests,json=skipDigests,proto3" json:"skip_digests,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ExportTreeRequest) Reset() {
@@ -4660,6 +4666,13 @@ func (x *ExportTreeRequest) GetExclude() []string {
 func (x *ExportTreeRequest) GetAllowIncomplete() bool {
 	if x != nil {
 		return x.AllowIncomplete
+	}
+	return false
+}
+
+func (x *ExportTreeRequest) GetSkipDigests() bool {
+	if x != nil {
+		return x.SkipDigests
 	}
 	return false
 }
@@ -6661,7 +6674,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bpolicies\x18\x02 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12!\n" +
 	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"P\n" +
 	"\x14SetRetentionResponse\x128\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xb5\x02\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\xd8\x02\n" +
 	"\x11ExportTreeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12:\n" +
@@ -6671,7 +6684,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x0eas_of_snapshot\x18\b \x01(\tH\x00R\fasOfSnapshot\x12\x18\n" +
 	"\ainclude\x18\x05 \x03(\tR\ainclude\x12\x18\n" +
 	"\aexclude\x18\x06 \x03(\tR\aexclude\x12)\n" +
-	"\x10allow_incomplete\x18\a \x01(\bR\x0fallowIncompleteB\a\n" +
+	"\x10allow_incomplete\x18\a \x01(\bR\x0fallowIncomplete\x12!\n" +
+	"\fskip_digests\x18\t \x01(\bR\vskipDigestsB\a\n" +
 	"\x05point\"\xbe\x01\n" +
 	"\x12ExportTreeResponse\x124\n" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +

@@ -511,6 +511,7 @@ type CreateSnapshotResponse struct {
 	// In the last event: as in CaptureProgress.
 	LimitedByOlderReplica bool `protobuf:"varint,41,opt,name=limited_by_older_replica,json=limitedByOlderReplica,proto3" json:"limited_by_older_replica,omitempty"`
 	// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
+	// They include those of Capture.exclude_warnings.
 	Warnings      []string `protobuf:"bytes,42,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

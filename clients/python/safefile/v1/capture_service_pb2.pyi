@@ -140,7 +140,7 @@ class CaptureProblem(_message.Message):
     def __init__(self, path: _Optional[str] = ..., name: _Optional[bytes] = ..., reason: _Optional[str] = ..., skipped: _Optional[bool] = ...) -> None: ...
 
 class Capture(_message.Message):
-    __slots__ = ("capture_id", "request", "progress", "problems", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers", "scheduled", "unsteady_paths")
+    __slots__ = ("capture_id", "request", "progress", "problems", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers", "scheduled", "unsteady_paths", "exclude_warnings")
     CAPTURE_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
@@ -154,6 +154,7 @@ class Capture(_message.Message):
     TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
     SCHEDULED_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_PATHS_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     capture_id: str
     request: StartCaptureRequest
     progress: CaptureProgress
@@ -167,7 +168,8 @@ class Capture(_message.Message):
     takeovers: int
     scheduled: bool
     unsteady_paths: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, capture_id: _Optional[str] = ..., request: _Optional[_Union[StartCaptureRequest, _Mapping]] = ..., progress: _Optional[_Union[CaptureProgress, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[CaptureProblem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., takeovers: _Optional[int] = ..., scheduled: _Optional[bool] = ..., unsteady_paths: _Optional[_Iterable[str]] = ...) -> None: ...
+    exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, capture_id: _Optional[str] = ..., request: _Optional[_Union[StartCaptureRequest, _Mapping]] = ..., progress: _Optional[_Union[CaptureProgress, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[CaptureProblem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., takeovers: _Optional[int] = ..., scheduled: _Optional[bool] = ..., unsteady_paths: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetCaptureRequest(_message.Message):
     __slots__ = ("capture_id",)
@@ -256,7 +258,7 @@ class StatusEntry(_message.Message):
     def __init__(self, path: _Optional[str] = ..., state: _Optional[_Union[EntryState, str]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., size_bytes: _Optional[int] = ..., entries_below: _Optional[int] = ..., unsteady: _Optional[bool] = ...) -> None: ...
 
 class StatusSummary(_message.Message):
-    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "directories_unrestorable", "restore_warnings")
+    __slots__ = ("entries_examined", "entries_unprotected", "entries_changed", "entries_deleted", "entries_failed", "entries_skipped", "size_bytes", "room", "gone", "stored_exclude", "entries_unsteady", "protection", "alarm_open", "safe", "directories_unrestorable", "restore_warnings", "exclude_warnings")
     ENTRIES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_UNPROTECTED_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_CHANGED_FIELD_NUMBER: _ClassVar[int]
@@ -273,6 +275,7 @@ class StatusSummary(_message.Message):
     SAFE_FIELD_NUMBER: _ClassVar[int]
     DIRECTORIES_UNRESTORABLE_FIELD_NUMBER: _ClassVar[int]
     RESTORE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     entries_examined: int
     entries_unprotected: int
     entries_changed: int
@@ -289,7 +292,8 @@ class StatusSummary(_message.Message):
     safe: bool
     directories_unrestorable: int
     restore_warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, entries_examined: _Optional[int] = ..., entries_unprotected: _Optional[int] = ..., entries_changed: _Optional[int] = ..., entries_deleted: _Optional[int] = ..., entries_failed: _Optional[int] = ..., entries_skipped: _Optional[int] = ..., size_bytes: _Optional[int] = ..., room: _Optional[_Union[CaptureRoom, _Mapping]] = ..., gone: _Optional[bool] = ..., stored_exclude: _Optional[_Iterable[str]] = ..., entries_unsteady: _Optional[int] = ..., protection: _Optional[_Union[Protection, str]] = ..., alarm_open: _Optional[bool] = ..., safe: _Optional[bool] = ..., directories_unrestorable: _Optional[int] = ..., restore_warnings: _Optional[_Iterable[str]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
     __slots__ = ("entry", "problem", "progress", "summary")
@@ -304,7 +308,7 @@ class GetStatusResponse(_message.Message):
     def __init__(self, entry: _Optional[_Union[StatusEntry, _Mapping]] = ..., problem: _Optional[_Union[CaptureProblem, _Mapping]] = ..., progress: _Optional[_Union[StatusSummary, _Mapping]] = ..., summary: _Optional[_Union[StatusSummary, _Mapping]] = ...) -> None: ...
 
 class CaptureSchedule(_message.Message):
-    __slots__ = ("path", "exclude", "interval", "identity", "update_time", "last_capture", "keep")
+    __slots__ = ("path", "exclude", "interval", "identity", "update_time", "last_capture", "keep", "exclude_warnings")
     PATH_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_FIELD_NUMBER: _ClassVar[int]
@@ -312,6 +316,7 @@ class CaptureSchedule(_message.Message):
     UPDATE_TIME_FIELD_NUMBER: _ClassVar[int]
     LAST_CAPTURE_FIELD_NUMBER: _ClassVar[int]
     KEEP_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     path: str
     exclude: _containers.RepeatedScalarFieldContainer[str]
     interval: _duration_pb2.Duration
@@ -319,7 +324,8 @@ class CaptureSchedule(_message.Message):
     update_time: _timestamp_pb2.Timestamp
     last_capture: Capture
     keep: RestorePoints
-    def __init__(self, path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., identity: _Optional[str] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_capture: _Optional[_Union[Capture, _Mapping]] = ..., keep: _Optional[_Union[RestorePoints, _Mapping]] = ...) -> None: ...
+    exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, path: _Optional[str] = ..., exclude: _Optional[_Iterable[str]] = ..., interval: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., identity: _Optional[str] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_capture: _Optional[_Union[Capture, _Mapping]] = ..., keep: _Optional[_Union[RestorePoints, _Mapping]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RestorePoints(_message.Message):
     __slots__ = ("last", "hourly", "daily", "weekly", "monthly")

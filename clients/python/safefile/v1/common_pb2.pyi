@@ -136,7 +136,7 @@ ALARM_EVIDENCE_KIND_EMPTIED: AlarmEvidenceKind
 ALARM_EVIDENCE_KIND_DIRECTORY_LOST: AlarmEvidenceKind
 
 class FileInfo(_message.Message):
-    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path", "plain_mode")
+    __slots__ = ("volume", "path", "type", "size_bytes", "mode", "update_time", "etag", "revision", "operation_id", "sha256", "externally_changed", "xattrs", "uid", "gid", "link_target", "unsteady", "hard_link_id", "release_path", "plain_mode", "selinux_type")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -163,6 +163,7 @@ class FileInfo(_message.Message):
     HARD_LINK_ID_FIELD_NUMBER: _ClassVar[int]
     RELEASE_PATH_FIELD_NUMBER: _ClassVar[int]
     PLAIN_MODE_FIELD_NUMBER: _ClassVar[int]
+    SELINUX_TYPE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     type: FileType
@@ -182,7 +183,8 @@ class FileInfo(_message.Message):
     hard_link_id: str
     release_path: str
     plain_mode: int
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ..., plain_mode: _Optional[int] = ...) -> None: ...
+    selinux_type: str
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., link_target: _Optional[bytes] = ..., unsteady: _Optional[bool] = ..., hard_link_id: _Optional[str] = ..., release_path: _Optional[str] = ..., plain_mode: _Optional[int] = ..., selinux_type: _Optional[str] = ...) -> None: ...
 
 class Revision(_message.Message):
     __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode", "link_target", "moved_from", "moved_to", "outside", "captured_by", "unsteady", "minor", "plain_mode")
@@ -327,7 +329,7 @@ class MutationResult(_message.Message):
     def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ..., owners_not_kept: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., attributes_not_kept: _Optional[int] = ..., modes_widened: _Optional[int] = ...) -> None: ...
 
 class ContentHeader(_message.Message):
-    __slots__ = ("file", "revision", "offset", "size_bytes", "warnings", "point_note", "unsteady_paths", "unsteady_count")
+    __slots__ = ("file", "revision", "offset", "size_bytes", "warnings", "point_note", "unsteady_paths", "unsteady_count", "revision_ownership", "default_ownership", "exclude_warnings")
     FILE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
@@ -336,6 +338,9 @@ class ContentHeader(_message.Message):
     POINT_NOTE_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_PATHS_FIELD_NUMBER: _ClassVar[int]
     UNSTEADY_COUNT_FIELD_NUMBER: _ClassVar[int]
+    REVISION_OWNERSHIP_FIELD_NUMBER: _ClassVar[int]
+    DEFAULT_OWNERSHIP_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     file: FileInfo
     revision: Revision
     offset: int
@@ -344,7 +349,20 @@ class ContentHeader(_message.Message):
     point_note: str
     unsteady_paths: _containers.RepeatedScalarFieldContainer[str]
     unsteady_count: int
-    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., offset: _Optional[int] = ..., size_bytes: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., unsteady_paths: _Optional[_Iterable[str]] = ..., unsteady_count: _Optional[int] = ...) -> None: ...
+    revision_ownership: Ownership
+    default_ownership: Ownership
+    exclude_warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., offset: _Optional[int] = ..., size_bytes: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., point_note: _Optional[str] = ..., unsteady_paths: _Optional[_Iterable[str]] = ..., unsteady_count: _Optional[int] = ..., revision_ownership: _Optional[_Union[Ownership, _Mapping]] = ..., default_ownership: _Optional[_Union[Ownership, _Mapping]] = ..., exclude_warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Ownership(_message.Message):
+    __slots__ = ("uid", "gid", "selinux_type")
+    UID_FIELD_NUMBER: _ClassVar[int]
+    GID_FIELD_NUMBER: _ClassVar[int]
+    SELINUX_TYPE_FIELD_NUMBER: _ClassVar[int]
+    uid: int
+    gid: int
+    selinux_type: str
+    def __init__(self, uid: _Optional[int] = ..., gid: _Optional[int] = ..., selinux_type: _Optional[str] = ...) -> None: ...
 
 class ContentChunk(_message.Message):
     __slots__ = ("data", "offset", "crc32c")

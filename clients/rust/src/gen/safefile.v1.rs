@@ -71,6 +71,9 @@ pub struct FileInfo {
     /// are its mask. Unset in lists, and from a server up to version 0.4.0.
     #[prost(uint32, optional, tag="70")]
     pub plain_mode: ::core::option::Option<u32>,
+    /// The type in its SELinux label. Unset without a label, in lists, and from a server up to version 0.4.0.
+    #[prost(string, optional, tag="71")]
+    pub selinux_type: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The immutable content and attributes of a path after one operation.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -309,6 +312,28 @@ pub struct ContentHeader {
     /// How many there are in all.
     #[prost(int64, tag="41")]
     pub unsteady_count: i64,
+    /// Set with `revision`. A server up to version 0.4.0 sets neither this nor the next two fields.
+    #[prost(message, optional, tag="70")]
+    pub revision_ownership: ::core::option::Option<Ownership>,
+    /// What a new file of the service gets. A client that drops another owner or label should tell its user.
+    #[prost(message, optional, tag="71")]
+    pub default_ownership: ::core::option::Option<Ownership>,
+    /// For ExportTree: as in Capture. Unlike `warnings`, these do not mean that the archive is incomplete.
+    #[prost(string, repeated, tag="72")]
+    pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The attributes of an entry that have a meaning only on the hosts of the volume.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Ownership {
+    /// The id of its user.
+    #[prost(uint32, tag="1")]
+    pub uid: u32,
+    /// The id of its group.
+    #[prost(uint32, tag="2")]
+    pub gid: u32,
+    /// The type in its SELinux label. Empty without a label.
+    #[prost(string, tag="3")]
+    pub selinux_type: ::prost::alloc::string::String,
 }
 /// A piece of content. Chunks come in order and without gaps.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1971,6 +1996,9 @@ pub struct Capture {
     /// Once it has ended: the first 100 files that have got an unsteady revision. Empty in lists.
     #[prost(string, repeated, tag="40")]
     pub unsteady_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For people: the first 10 excludes that are in the syntax of another tool, or seem to be paths of a host.
+    #[prost(string, repeated, tag="70")]
+    pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The capture to describe.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2133,6 +2161,9 @@ pub struct StatusSummary {
     /// For people: the first of those with the cause, and whether a restore of the whole tree would lack space.
     #[prost(string, repeated, tag="61")]
     pub restore_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in Capture. Only in the summary.
+    #[prost(string, repeated, tag="70")]
+    pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// One event of a comparison.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2184,6 +2215,9 @@ pub struct CaptureSchedule {
     /// Which of its captures it keeps as snapshots. Unset means none.
     #[prost(message, optional, tag="7")]
     pub keep: ::core::option::Option<RestorePoints>,
+    /// As in Capture.
+    #[prost(string, repeated, tag="70")]
+    pub exclude_warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// Which captures of a schedule stay as snapshots. One stays if any rule keeps it. Hours, days, ISO weeks and months are
 /// those of UTC, and only those with a capture count. A rule that has places left also keeps the oldest capture.
@@ -2214,7 +2248,7 @@ pub struct SetCaptureScheduleRequest {
     /// The tree. Empty means the whole volume.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore counts by its compressed size.
+    /// As in StartCaptureRequest, and at most 16 KiB in all; a longer .gitignore does not count.
     /// Captures, snapshots and GetStatus of the tree use them, too.
     #[prost(string, repeated, tag="3")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -4511,8 +4545,9 @@ pub struct StartRestoreRequest {
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
     /// An entry that begins with `gitignore://` is no glob: the rest has the lines of a .gitignore at the top of the tree, up
-    /// to 128 KiB that compress to 12 KiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. A path is left, and not
-    /// deleted, if an entry matches it as other tools read that: `*.log` at any depth, or with the tree's path in front.
+    /// to 2 MiB. Version 0.3.0 refuses it, and 0.4.0 takes 16 KiB. Captures, schedules and snapshots show a longer one as
+    /// `sha256://` and a digest; GetSnapshot has its lines. A path is left, and not deleted, if an entry matches it as
+    /// other tools read that: `*.log` at any depth, with the tree's path in front, or in a foreign syntax.
     #[prost(string, repeated, tag="8")]
     pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Also deletes selected files and links that did not exist at the point, and at a snapshot such directories, too.
@@ -4730,7 +4765,8 @@ pub struct RestoreRoom {
     /// What the replaced files take as new revisions.
     #[prost(int64, tag="3")]
     pub kept_bytes: i64,
-    /// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`.
+    /// If false, the job fails with VOLUME_FULL and changes no file, and a dry run is not `complete`. It is also false if
+    /// the bytes fit and the inodes do not.
     #[prost(bool, tag="4")]
     pub fits: bool,
 }
@@ -4817,7 +4853,7 @@ pub struct Restore {
     /// How often it was interrupted and taken over.
     #[prost(int32, tag="11")]
     pub takeovers: i32,
-    /// For people: for example, the snapshot may hold damage, or has only a link.
+    /// For people: for example, the snapshot may hold damage or has only a link, or an exclude has a foreign syntax.
     #[prost(string, repeated, tag="30")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
@@ -5275,6 +5311,11 @@ pub struct ExportTreeRequest {
     /// that are no valid paths, and files whose content at the point is not known or not kept.
     #[prost(bool, tag="7")]
     pub allow_incomplete: bool,
+    /// For a caller that checks the CRC32C of each chunk, and compares each file with the SHA-256 in its extended header.
+    /// The trailer then has no digest, and the service checks packed contents only by the digests of their blocks.
+    /// Replicas before version 0.5.0 ignore it, which costs only time.
+    #[prost(bool, tag="9")]
+    pub skip_digests: bool,
     /// The point in the past. Unset takes each file as it is when it is selected.
     #[prost(oneof="export_tree_request::Point", tags="3, 4, 8")]
     pub point: ::core::option::Option<export_tree_request::Point>,
@@ -5741,7 +5782,7 @@ pub enum RestoreAction {
     Unspecified = 0,
     /// The file was written.
     Restored = 1,
-    /// The file was right already.
+    /// The file was right already. Beyond the first 10,000 such files, a job that is no dry run may only count them.
     Unchanged = 2,
     /// The file was left as it was, because of the policy.
     Kept = 3,
@@ -6002,6 +6043,7 @@ pub struct CreateSnapshotResponse {
     #[prost(bool, tag="41")]
     pub limited_by_older_replica: bool,
     /// In the last message: sentences for people, as when the path is a symbolic link, whose target is not in the snapshot.
+    /// They include those of Capture.exclude_warnings.
     #[prost(string, repeated, tag="42")]
     pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
