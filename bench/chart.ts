@@ -85,7 +85,8 @@ function bodyOf(chart: LineChart): string {
   const all = series.flatMap((each) => each.points);
   const xs = all.map(([x]) => x);
   const ys = all.map(([, y]) => y).filter((y) => !Number.isNaN(y) && !(log && y <= 0));
-  const [first, last] = [Math.min(...xs), Math.max(...xs)];
+  const first = Math.min(...xs);
+  const last = Math.max(...xs);
   const xTicks =
     chart.xTicks ??
     linearTicks(first, last, X_TICKS)

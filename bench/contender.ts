@@ -25,13 +25,13 @@ export type Contender = Partial<Readonly<Record<Workload, Operation>>> & {
 };
 
 /** What a contender may use. Everything is removed after the run. */
-export interface Place {
+export interface Environment {
   readonly cleanup: Cleanup;
   /** An empty directory on the measured file system. */
   readonly directory: string;
 }
 
-export type Start = (place: Place) => Promise<Contender>;
+export type Start = (environment: Environment) => Promise<Contender>;
 
 /** All contenders write the same bytes. Large contents consist of many chunks of this size. */
 export const CHUNK_BYTES = 256 * 1024;

@@ -35,7 +35,8 @@ try {
   const restic = await peer("restic");
   const { version } = new Restic(restic);
   const work = await tempDir(cleanup);
-  const [program, past] = [path.join(work, "safefile-mount"), path.join(work, "past")];
+  const program = path.join(work, "safefile-mount");
+  const past = path.join(work, "past");
   buildMount(program);
   mkdirSync(past);
   const { client, replica, volume } = await startWorld(cleanup);
@@ -58,7 +59,8 @@ try {
       for (let tries = 0; !existsSync(path.join(past, "snapshots")); await sleep(50))
         assert.ok(mount.exitCode === null && ++tries < 1_200, `${name} has not mounted`);
       const used = () => [mount.pid, server].map((pid) => (pid ? processorUs(pid) / 1e6 : 0));
-      const [before, startMs] = [used(), performance.now()];
+      const before = used();
+      const startMs = performance.now();
       const found = await grep(path.join(past, top));
       const seconds = (performance.now() - startMs) / 1_000;
       const [own, ofServer] = used().map((each, at) => (each - before[at]!).toFixed(2));
@@ -73,7 +75,8 @@ try {
   const ratios: number[] = [];
   const source = new RealTree();
   for (let round = 0; round <= ROUNDS; round++) {
-    const [name, files] = [`tree-${round}`, round === 0 ? WARM_UP_FILES : FILES];
+    const name = `tree-${round}`;
+    const files = round === 0 ? WARM_UP_FILES : FILES;
     const cwd = path.join(volume, name);
     const { sizeBytes } = source.write(cwd, files);
     await client.snapshots.create(name, name);

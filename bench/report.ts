@@ -33,7 +33,8 @@ export function tableOf(each: Case, found: Found): string {
     const runs = found.get(contender)?.[column] ?? [];
     if (runs.length === 0) return "–";
     const rate = digits(median(runs.map((run) => value(each, column, run))));
-    const [p50, p99] = [median(runs.map(({ p50Ms }) => p50Ms)), median(runs.map(({ p99Ms }) => p99Ms))];
+    const p50 = median(runs.map(({ p50Ms }) => p50Ms));
+    const p99 = median(runs.map(({ p99Ms }) => p99Ms));
     const compared = contender === first ? [] : ratios(found, contender, first, column);
     const ratio = compared.length > 0 ? `${ratioOf(compared)}<br>` : "";
     const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));

@@ -10,7 +10,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, endWithParent } from "../test/support/cleanup.js";
 import { freePort } from "../test/support/redis.js";
-import type { Place } from "./contender.js";
+import type { Environment } from "./contender.js";
 import { run } from "./contenders/job.js";
 import { startSafefile } from "./contenders/safefile.js";
 import { Generator, percentile, S3_ROOT, type Writes } from "./generator.js";
@@ -37,7 +37,7 @@ async function freePorts(count: number): Promise<number[]> {
 }
 
 async function launch(
-  { cleanup, directory }: Place,
+  { cleanup, directory }: Environment,
   name: "etcd" | "minio" | "weed",
   words: readonly string[],
   env: Readonly<Record<string, string>> = {},
@@ -59,21 +59,21 @@ async function launch(
   return { pids: [Number(child.pid)], version: `${version}`.split("\n", 1)[0] ?? "", logs: () => logs };
 }
 
-async function safefile(place: Place, count = 1, env: Record<string, string> = {}): Promise<Started> {
-  const { replicas, redis } = await startSafefile(place, count, env);
+async function safefile(environment: Environment, count = 1, env: Record<string, string> = {}): Promise<Started> {
+  const { replicas, redis } = await startSafefile(environment, count, env);
   return { addresses: replicas.map(({ address }) => address), pids: [...replicas.map(({ pid }) => pid), redis.pid] };
 }
 
 /** The collector discards the spans, so that it takes little of the processors. */
-async function traced(place: Place): Promise<Started> {
+async function traced(environment: Environment): Promise<Started> {
   let batches = 0;
   const collector = createServer((request, response) => {
     if (request.url === "/v1/traces") batches += 1;
     request.resume().on("end", () => response.end());
   });
   await once(collector.listen(0, "127.0.0.1"), "listening");
-  place.cleanup.defer(() => collector.close().closeAllConnections());
-  const started = await safefile(place, 1, {
+  environment.cleanup.defer(() => collector.close().closeAllConnections());
+  const started = await safefile(environment, 1, {
     OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${(collector.address() as AddressInfo).port}`,
     OTEL_TRACES_EXPORTER: "otlp",
     OTEL_TRACES_SAMPLER: "always_on",
@@ -83,9 +83,9 @@ async function traced(place: Place): Promise<Started> {
   return { ...started, check: () => assert(batches > 0, "the replica has exported no span") };
 }
 
-async function etcd(place: Place): Promise<Started> {
+async function etcd(environment: Environment): Promise<Started> {
   const [address = "", members] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const started = await launch(place, "etcd", [
+  const started = await launch(environment, "etcd", [
     ...["--data-dir=data", "--quota-backend-bytes=8000000000", `--initial-cluster=default=http://${members}`],
     ...[`--listen-client-urls=http://${address}`, `--advertise-client-urls=http://${address}`],
     ...[`--listen-peer-urls=http://${members}`, `--initial-advertise-peer-urls=http://${members}`],
@@ -93,10 +93,10 @@ async function etcd(place: Place): Promise<Started> {
   return { ...started, protocol: "etcd", addresses: [address] };
 }
 
-async function minio(place: Place): Promise<Started> {
+async function minio(environment: Environment): Promise<Started> {
   const address = `127.0.0.1:${await freePort()}`;
-  const words = ["--certs-dir", "certs", "server", "--quiet", "--address", address, `${place.directory}/data`];
-  const started = await launch(place, "minio", words, {
+  const words = ["--certs-dir", "certs", "server", "--quiet", "--address", address, `${environment.directory}/data`];
+  const started = await launch(environment, "minio", words, {
     MINIO_ROOT_USER: S3_ROOT.user,
     MINIO_ROOT_PASSWORD: S3_ROOT.password,
     MINIO_BROWSER: "off",
@@ -106,13 +106,15 @@ async function minio(place: Place): Promise<Started> {
   return { ...started, protocol: "s3", addresses: [address] };
 }
 
-async function filer(place: Place): Promise<Started> {
+async function filer(environment: Environment): Promise<Started> {
   const names = ["filer", "master", "volume"].flatMap((part) => [`${part}.port`, `${part}.port.grpc`]);
   const ports = await freePorts(names.length);
   // No option moves these sockets.
-  place.cleanup.defer(() => globSync(`/tmp/seaweedfs-*-{${ports}}.sock`).map((each) => rmSync(each, { force: true })));
-  const started = await launch(place, "weed", [
-    ...["server", `-dir=${place.directory}`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer"],
+  environment.cleanup.defer(() =>
+    globSync(`/tmp/seaweedfs-*-{${ports}}.sock`).map((each) => rmSync(each, { force: true })),
+  );
+  const started = await launch(environment, "weed", [
+    ...["server", `-dir=${environment.directory}`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer"],
     ...["-master.telemetry=false"],
     ...["-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.minFreeSpace=0"],
     ...names.map((name, at) => `-${name}=${ports[at]}`),
@@ -123,7 +125,7 @@ async function filer(place: Place): Promise<Started> {
 const SERVERS = {
   "SeaweedFS filer": filer,
   "Safefile with Redis": safefile,
-  "two replicas": (place: Place) => safefile(place, 2),
+  "two replicas": (environment: Environment) => safefile(environment, 2),
   "every call traced": traced,
   etcd,
   MinIO: minio,
@@ -172,7 +174,8 @@ export class Server {
     const startUs = usedUs();
     const { perSecond, latenciesMs } = await this.send({ ...writes, ms });
     this.started.check?.();
-    const [p50Ms, p99Ms] = [percentile(latenciesMs, 50), percentile(latenciesMs, 99)];
+    const p50Ms = percentile(latenciesMs, 50);
+    const p99Ms = percentile(latenciesMs, 99);
     return { perSecond, p50Ms, p99Ms, processorUs: (usedUs() - startUs) / latenciesMs.length };
   }
 

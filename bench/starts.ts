@@ -52,7 +52,8 @@ try {
   }
   process.stdout.write("| | processor time | times `node -e 0` |\n|---|---|---|\n");
   for (const [name, row] of rows) {
-    const [ms, ratio] = [median(row.map((each) => each.ms)), median(row.map((each) => each.ratio))];
+    const ms = median(row.map((each) => each.ms));
+    const ratio = median(row.map((each) => each.ratio));
     process.stdout.write(`| ${name} | ${ms.toFixed(0)} ms | ${ratio.toFixed(1)} |\n`);
   }
 } finally {

@@ -14,7 +14,8 @@ export async function disaster(story: Story, cluster: Cluster, target: string): 
   const { volume, mirrorUrl } = cluster;
   const waited = await terminal.safefile("mirror wait");
   story.check(waited.code === 0, "the mirror has all that was acknowledged");
-  const [files, revisions] = [contentsOf(volume), await revisionsOf(cluster.client(cluster.a))];
+  const files = contentsOf(volume);
+  const revisions = await revisionsOf(cluster.client(cluster.a));
 
   story.say("Both replicas are killed.");
   await Promise.all([cluster.a.kill(), cluster.b.kill()]);

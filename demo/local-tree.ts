@@ -41,7 +41,8 @@ export function copyTree(source: string, target: string, filesMax: number): Loca
   const chosen = Array.from({ length: Math.min(filesMax, fitting.length) }, (_, at) => fitting[Math.floor(at * step)]!);
   const links = entries.filter(({ stats }) => stats.isSymbolicLink());
   for (const { relative, stats } of [...chosen, ...links]) {
-    const [from, to] = [path.join(source, relative), path.join(target, relative)];
+    const from = path.join(source, relative);
+    const to = path.join(target, relative);
     mkdirSync(path.dirname(to), { recursive: true });
     if (stats.isFile()) copyFileSync(from, to);
     else symlinkSync(readlinkSync(from), to);

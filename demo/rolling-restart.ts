@@ -15,7 +15,10 @@ export async function rollingRestart(story: Story, cluster: Cluster): Promise<vo
   const logs = Array.from({ length: WRITERS }, (_, at) => ({ path: `restart/${at + 1}.log`, text: "" }));
   for (const { path } of logs) await client.write(path, Buffer.alloc(0));
 
-  let [acknowledged, failed, slowestMs, isOver] = [0, 0, 0, false];
+  let acknowledged = 0;
+  let failed = 0;
+  let slowestMs = 0;
+  let isOver = false;
   const writers = logs.map(async (log) => {
     for (let line = 1; !isOver; line++) {
       const startMs = performance.now();
@@ -33,7 +36,8 @@ export async function rollingRestart(story: Story, cluster: Cluster): Promise<vo
   });
   try {
     for (const name of ["a", "b"] as const) {
-      const [startMs, before] = [performance.now(), acknowledged];
+      const startMs = performance.now();
+      const before = acknowledged;
       const { code } = await cluster[name].stop();
       await cluster.startAgain(name);
       const took = duration(performance.now() - startMs);

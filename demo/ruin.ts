@@ -38,7 +38,8 @@ function largestOf({ files }: LocalTree): string[] {
 
 /** The paths whose lines are in only one of the lists. */
 function differing(left: readonly string[], right: readonly string[]): string[] {
-  const [inLeft, inRight] = [new Set(left), new Set(right)];
+  const inLeft = new Set(left);
+  const inRight = new Set(right);
   const lines = [...left, ...right].filter((line) => inLeft.has(line) !== inRight.has(line));
   return [...new Set(lines.map((line) => line.split(" ").slice(0, -3).join(" ")))];
 }

@@ -27,7 +27,8 @@ function message(bytes: Buffer) {
   const numbers: number[] = [];
   const lists: Buffer[][] = [];
   for (const cursor = { at: 0 }; cursor.at < bytes.length; ) {
-    const [tag, value] = [varint(bytes, cursor), varint(bytes, cursor)];
+    const tag = varint(bytes, cursor);
+    const value = varint(bytes, cursor);
     check(tag % 8 === 0 || tag % 8 === 2, "a message has a field of an unknown type");
     if (tag % 8 === 0) numbers[tag >> 3] = value;
     else {
@@ -71,7 +72,8 @@ function openPack(file: string, trailerSha256: string | undefined, secrets: Buff
       closeSync(fd);
     }
   };
-  const [header, trailer] = [read(0, 64), read(Math.max(0, statSync(file).size - 64), 64)];
+  const header = read(0, 64);
+  const trailer = read(Math.max(0, statSync(file).size - 64), 64);
   check(trailer.toString("latin1", 56) === "SFPEND\r\n", "it is no pack, or it is cut off");
   check(!trailerSha256 || hash("sha256", trailer) === trailerSha256, "its trailer is damaged");
   const directory = read(Number(trailer.readBigUInt64LE(0)), trailer.readUInt32LE(8));
@@ -132,7 +134,9 @@ function* revisionsIn({ kinds, rawOf }: Pack) {
       const packed = message(raw.subarray(valueAt, at));
       const record = message(packed.bytes(1));
       const change = message(record.bytes(5));
-      const [path, timeMs, external] = [change.bytes(1).toString(), record.number(4), message(change.bytes(8))];
+      const path = change.bytes(1).toString();
+      const timeMs = record.number(4);
+      const external = message(change.bytes(8));
       for (const content of external.list(2).map(message))
         yield { path, revision: revision - 1, timeMs: external.number(3) || timeMs, content, body: packed.bytes(3) };
       for (const content of change.list(7).map(message))
@@ -152,16 +156,19 @@ function runsOf({ pack, body }: Found, find: (path: string, revision: number) =>
     object === "",
     `that revision, or its lender, is not packed yet: it is the plain file .safefile/objects/*/${object}`,
   );
-  const [lender] = fields.list(8).map(message);
-  const lent = lender ? runsOf(find(lender.bytes(2).toString(), lender.number(3)), find) : [];
-  const numbers = fields.bytes(lender ? 9 : 1);
+  const [deltaBase] = fields.list(8).map(message);
+  const baseBytes = deltaBase ? runsOf(find(deltaBase.bytes(2).toString(), deltaBase.number(3)), find) : [];
+  const numbers = fields.bytes(deltaBase ? 9 : 1);
   const runs: Run[] = [];
   for (const cursor = { at: 0 }; cursor.at < numbers.length; ) {
-    const [place, offset, length] = [varint(numbers, cursor), varint(numbers, cursor), varint(numbers, cursor)];
-    if (!lender || place > 0) runs.push({ pack, block: lender ? place - 1 : place, offset, length });
+    const place = varint(numbers, cursor);
+    const offset = varint(numbers, cursor);
+    const length = varint(numbers, cursor);
+    if (!deltaBase || place > 0) runs.push({ pack, block: deltaBase ? place - 1 : place, offset, length });
     let position = 0;
-    for (const run of place === 0 ? lent : []) {
-      const [from, to] = [Math.max(offset, position), Math.min(offset + length, position + run.length)];
+    for (const run of place === 0 ? baseBytes : []) {
+      const from = Math.max(offset, position);
+      const to = Math.min(offset + length, position + run.length);
       if (from < to) runs.push({ ...run, offset: run.offset + from - position, length: to - from });
       position += run.length;
     }
@@ -185,7 +192,8 @@ async function main(): Promise<void> {
   check(place && !more, "usage: node read-pack.ts [--key-file FILE] VOLUME_OR_PACK [PATH [REVISION]]");
   const keys = values["key-file"] ? readFileSync(values["key-file"], "utf8").match(/[0-9a-f]{64}/gi) : [];
   const secrets = (keys ?? []).map((digits) => Buffer.from(digits, "hex"));
-  let [found, failed] = [0, 0];
+  let found = 0;
+  let failed = 0;
   const fail = (file: string, error: unknown): void => {
     console.error(`${file}: ${(error as Error).message}`);
     failed += 1;
@@ -212,9 +220,9 @@ async function main(): Promise<void> {
       for (const each of revisions()) if (each.path === path) own[each.revision] = each;
       byPath.set(path, own);
     }
-    const lender = byPath.get(path)?.[revision];
-    check(lender, `that revision borrows from revision ${revision} of ${path}, which is in another pack`);
-    return lender;
+    const deltaBase = byPath.get(path)?.[revision];
+    check(deltaBase, `that revision borrows from revision ${revision} of ${path}, which is in another pack`);
+    return deltaBase;
   };
   for (const each of revisions()) {
     const { path, revision, timeMs, content } = each;

@@ -14,7 +14,7 @@ import { Replica } from "./replica/replica.js";
 import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
 import { asControlOwner } from "./volume/control-owner.js";
-import { pulse } from "./volume/pulse.js";
+import { stallDetector } from "./volume/stall-detector.js";
 
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
 const HUNG_MS = 1_000;
@@ -37,7 +37,7 @@ function readConfig(): Config {
 
 /** Ends the process. An ordinary exit would wait for file calls, and those to a volume that hangs never end. */
 function exit(code: number): never {
-  if (pulse.silentMs > HUNG_MS) process.kill(process.pid, "SIGKILL");
+  if (stallDetector.silentMs > HUNG_MS) process.kill(process.pid, "SIGKILL");
   process.exit(code);
 }
 

@@ -31,7 +31,8 @@ your change is kept as a revision, too.`;
 
 async function main(): Promise<void> {
   const config = loadConfig(process.env);
-  const [volume, state] = [path.resolve(config.volumeRoot), path.resolve(".run")];
+  const volume = path.resolve(config.volumeRoot);
+  const state = path.resolve(".run");
   if (!path.relative(volume, state).startsWith(".."))
     throw new StartError(`The volume ${volume} must not hold ${state}: name another with SAFEFILE_VOLUME_ROOT.`);
   await mkdir(volume, { recursive: true });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import * as grpc from "@grpc/grpc-js";
 import { widenWindows } from "../../services/api/grpc/windows.js";
 import { schema } from "../../services/config/config.js";
-import { CHUNK_BYTES, type Contender, chunksOf, contentOf, type Place } from "../contender.js";
+import { CHUNK_BYTES, type Contender, chunksOf, contentOf, type Environment } from "../contender.js";
 import { rawMethod, serve, startServer } from "./serving.js";
 import { RECEIVE_BYTES } from "./windows.js";
 
@@ -12,7 +12,7 @@ const ECHO = rawMethod("/bench.Bare/Echo", false, false);
 const DOWNLOAD = rawMethod("/bench.Bare/Download", false, true);
 const UPLOAD = rawMethod("/bench.Bare/Upload", true, false);
 
-export async function bare({ cleanup }: Place): Promise<Contender> {
+export async function bare({ cleanup }: Environment): Promise<Contender> {
   const port = await startServer(cleanup, import.meta.url);
   const client = new grpc.Client(`127.0.0.1:${port}`, grpc.credentials.createInsecure(), {
     "grpc-node.flow_control_window": RECEIVE_BYTES,

@@ -1,10 +1,10 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
-import type { Contender, Place } from "../contender.js";
+import type { Contender, Environment } from "../contender.js";
 import { run } from "./job.js";
 
 /** Writes zeros with `dd conv=fsync`, which shows the speed of the disk. */
-export async function dd({ directory }: Place): Promise<Contender> {
+export async function dd({ directory }: Environment): Promise<Contender> {
   return {
     upload: async (file, sizeBytes) => {
       const name = path.join(directory, file);

@@ -13,7 +13,7 @@ import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
 import { startRedis } from "../../test/support/redis.js";
-import { type Contender, contentOf, type Place, tenOf } from "../contender.js";
+import { type Contender, contentOf, type Environment, tenOf } from "../contender.js";
 
 const NEVER = new AbortController().signal;
 const LOCK_WAIT_MS = 60_000;
@@ -29,8 +29,9 @@ function toWrite(path: string, sizeBytes: number): Intent {
   return { path: path as FilePath, kind: "WRITE", mode: undefined, source, precondition };
 }
 
-export async function engine({ cleanup, directory }: Place): Promise<Contender> {
-  const [root, dir] = [path.join(directory, "volume"), path.join(directory, "redis")];
+export async function engine({ cleanup, directory }: Environment): Promise<Contender> {
+  const root = path.join(directory, "volume");
+  const dir = path.join(directory, "redis");
   for (const each of [root, dir]) await mkdir(each);
   const redis = await startRedis({ cleanup, appendonly: true, dir });
   const config = schema.parse({});

@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
 import { Authority } from "../../test/support/authority.js";
-import type { Place } from "../contender.js";
+import type { Environment } from "../contender.js";
 import { type Safefile, startSafefile } from "./safefile.js";
 
 const TEAMS = 99;
@@ -17,12 +17,13 @@ const RULES = [
   ),
 ];
 
-export async function startGuarded(place: Place): Promise<Safefile> {
-  const authority = new Authority(place.cleanup);
-  const [server, caller] = [authority.issueForServer(), authority.issue({ names: [`URI:${GROUP}/sa/writer`] })];
-  const policyFile = path.join(place.directory, "policies.cedar");
+export async function startGuarded(environment: Environment): Promise<Safefile> {
+  const authority = new Authority(environment.cleanup);
+  const server = authority.issueForServer();
+  const caller = authority.issue({ names: [`URI:${GROUP}/sa/writer`] });
+  const policyFile = path.join(environment.directory, "policies.cedar");
   await writeFile(policyFile, RULES.join("\n"));
-  const started = await startSafefile(place, 1, {
+  const started = await startSafefile(environment, 1, {
     SAFEFILE_TLS_CERT_FILE: server.cert,
     SAFEFILE_TLS_KEY_FILE: server.key,
     SAFEFILE_TLS_CLIENT_CA_FILE: authority.ca,
@@ -31,6 +32,6 @@ export async function startGuarded(place: Place): Promise<Safefile> {
   });
   const tls = { ca: authority.ca, certificate: caller.cert, key: caller.key, serverName: "localhost" };
   const clients = started.replicas.map(({ address }) => new SafefileClient({ address, ...tls }));
-  place.cleanup.defer(() => clients.map((client) => client.close()));
+  environment.cleanup.defer(() => clients.map((client) => client.close()));
   return { ...started, clients };
 }

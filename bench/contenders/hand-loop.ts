@@ -1,6 +1,6 @@
 import { mkdir, open, rename, stat } from "node:fs/promises";
 import path from "node:path";
-import { type Contender, contentOf, type Place, tenOf } from "../contender.js";
+import { type Contender, contentOf, type Environment, tenOf } from "../contender.js";
 
 const isMissing = (error: unknown): boolean => error instanceof Error && "code" in error && error.code === "ENOENT";
 
@@ -52,7 +52,7 @@ export class HandLoop {
 }
 
 /** Runs in the process of its caller, without locks and without RPC. */
-export async function handLoop({ directory }: Place): Promise<Contender> {
+export async function handLoop({ directory }: Environment): Promise<Contender> {
   const loop = new HandLoop(directory);
   return {
     write: (file, sizeBytes) => loop.write(file, contentOf(sizeBytes)),

@@ -7,15 +7,15 @@ import { leftToTheKernel } from "./left-to-the-kernel.js";
 import { oneByOne, safefile, startSafefile, stream, twoTrees, unary } from "./safefile.js";
 
 /** Loaded only when needed: a process can load only one build of the engine, and another contender brings its own. */
-const engine: Start = async (place) => (await import("./engine.js")).engine(place);
+const engine: Start = async (environment) => (await import("./engine.js")).engine(environment);
 
 export const CONTENDERS = {
   "hand loop": handLoop,
   engine,
   "engine, bytes left to the kernel": leftToTheKernel,
   Safefile: safefile(1),
-  "Safefile, WriteFiles": async (place) => stream(await startSafefile(place, 1), place),
-  "Safefile, guarded": async (place) => unary((await startGuarded(place)).clients),
+  "Safefile, WriteFiles": async (environment) => stream(await startSafefile(environment, 1), environment),
+  "Safefile, guarded": async (environment) => unary((await startGuarded(environment)).clients),
   "Safefile, 2 replicas": safefile(2),
   "Safefile, 2 replicas, 2 trees": twoTrees,
   "Safefile, one by one": oneByOne,

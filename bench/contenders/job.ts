@@ -24,7 +24,7 @@ export interface Job {
 }
 
 /** How often the command's resource use is read. After the command has ended, it would be too late. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Linux reports processor time in hundredths of a second, whatever its internal clock is. */
 const TICKS_A_SECOND = 100;
 
@@ -69,7 +69,7 @@ export async function run({ command: [file, ...args], cwd, env, onOutput }: Omit
   let usage: Usage = { processorSeconds: 0, maxRssMiB: 0 };
   while (!over) {
     usage = (await usageOf(child.pid)) ?? usage;
-    await Promise.race([ended, sleep(LOOK_MS)]);
+    await Promise.race([ended, sleep(POLL_MS)]);
   }
   const how = await ended;
   if (how !== 0) throw new Error(`${file} ${args.join(" ")} ended with ${how}:\n${said}`);

@@ -4,7 +4,7 @@ import path from "node:path";
 import { type FileWrite, newRequestId, SafefileClient } from "@safefile/client";
 import { type Redis, startRedis } from "../../test/support/redis.js";
 import { type Replica, startReplica } from "../../test/support/replica.js";
-import { type Contender, chunksOf, contentOf, type Place, tenOf } from "../contender.js";
+import { type Contender, chunksOf, contentOf, type Environment, tenOf } from "../contender.js";
 
 const PREPARED_IN_FLIGHT = 256;
 
@@ -17,11 +17,12 @@ export interface Safefile {
 }
 
 export async function startSafefile(
-  { cleanup, directory }: Place,
+  { cleanup, directory }: Environment,
   count: number,
   env: Readonly<Record<string, string>> = {},
 ): Promise<Safefile> {
-  const [volume, dir] = [path.join(directory, "volume"), path.join(directory, "redis")];
+  const volume = path.join(directory, "volume");
+  const dir = path.join(directory, "redis");
   for (const each of [volume, dir]) await mkdir(each, { recursive: true });
   const redis = await startRedis({ cleanup, appendonly: true, dir });
   const start = () =>
@@ -74,12 +75,12 @@ async function first<T>(items: AsyncIterable<T>, count: number): Promise<void> {
 
 export const safefile =
   (replicas: number) =>
-  async (place: Place): Promise<Contender> =>
-    unary((await startSafefile(place, replicas)).clients);
+  async (environment: Environment): Promise<Contender> =>
+    unary((await startSafefile(environment, replicas)).clients);
 
 /** Two replicas, each of which writes half of the files in a tree of its own. */
-export async function twoTrees(place: Place): Promise<Contender> {
-  const { clients } = await startSafefile(place, 2);
+export async function twoTrees(environment: Environment): Promise<Contender> {
+  const { clients } = await startSafefile(environment, 2);
   return {
     write: (path, sizeBytes) => {
       const half = Number(path.at(-1)) % 2;
@@ -89,8 +90,8 @@ export async function twoTrees(place: Place): Promise<Contender> {
 }
 
 /** Writes ten files one after the other, each after the answer for the previous one. */
-export async function oneByOne(place: Place): Promise<Contender> {
-  const [client] = (await startSafefile(place, 1)).clients as [SafefileClient];
+export async function oneByOne(environment: Environment): Promise<Contender> {
+  const [client] = (await startSafefile(environment, 1)).clients as [SafefileClient];
   return {
     ten: async (path, sizeBytes) => {
       for (const each of tenOf(path)) await client.write(each, contentOf(sizeBytes));
@@ -99,13 +100,13 @@ export async function oneByOne(place: Place): Promise<Contender> {
 }
 
 /** Sends all writes on one stream, with as many in flight as there are callers. */
-export async function stream(safefile: Safefile, place: Place): Promise<Contender> {
+export async function stream(safefile: Safefile, environment: Environment): Promise<Contender> {
   const [client] = safefile.clients as [SafefileClient];
   const answered = new Map<string, PromiseWithResolvers<void>>();
   const waiting: FileWrite[] = [];
   let wake = Promise.withResolvers<void>();
   let isOver = false;
-  place.cleanup.defer(() => {
+  environment.cleanup.defer(() => {
     isOver = true;
     wake.resolve();
   });

@@ -48,11 +48,13 @@ export function copyRealFiles(tree: string, count = FILES): { files: string[]; s
 
 async function startOn(cleanup: Cleanup, directory: string) {
   const { clients, replicas } = await startSafefile({ cleanup, directory }, 1);
-  const [client, pid] = [clients[0] as SafefileClient, replicas[0]?.pid];
+  const client = clients[0] as SafefileClient;
+  const pid = replicas[0]?.pid;
   const timed = async (work: () => Promise<unknown>): Promise<Cost> => {
     // Nobody pays for what was written before.
     await run({ command: ["sync", "-f", directory] });
-    const [before, startMs] = [await usageOf(pid), performance.now()];
+    const before = await usageOf(pid);
+    const startMs = performance.now();
     await work();
     const seconds = (performance.now() - startMs) / 1000;
     return { seconds, processorSeconds: (await usageOf(pid))!.processorSeconds - before!.processorSeconds };
@@ -84,7 +86,8 @@ function compared(what: string, theirs: Cost, own: Cost): Figure {
 async function realFiles(cleanup: Cleanup, directory: string): Promise<Figure[]> {
   const restic = await Restic.installed();
   if (restic instanceof LeftOutError) return [{ what: "real files, beside restic", value: restic.message }];
-  const [tree, repository] = [path.join(directory, "volume/tree"), path.join(directory, "repository")];
+  const tree = path.join(directory, "volume/tree");
+  const repository = path.join(directory, "repository");
   const { files, sizeBytes } = copyRealFiles(tree);
   const { client, timed, capture, peakMiB } = await startOn(cleanup, directory);
   await run({ command: ["sync", "-f", directory] });

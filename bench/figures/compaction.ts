@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { ulid } from "ulid";
 import { Maintenance } from "../../services/history/compaction/maintenance.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
-import { keyOf, toRow } from "../../services/history/heads/entry.js";
+import { headKeyOf, toRow } from "../../services/history/heads/entry.js";
 import { HeadTables } from "../../services/history/heads/head-tables.js";
 import { decodeManifest, EMPTY, encodeManifest } from "../../services/history/manifest/manifest.js";
 import { BlockKind } from "../../services/history/packs/block.js";
@@ -47,7 +47,8 @@ async function writeAndCompact(core: Core, tree: string): Promise<string> {
 /** All but the contents, for each path. */
 async function metadataOf({ history }: Core): Promise<string> {
   const { packs, heads = [] } = (await history.manifests.current()).manifest;
-  let [allBytes, receiptsBytes] = [0, 0];
+  let allBytes = 0;
+  let receiptsBytes = 0;
   for (const pack of packs) {
     const file = await history.packs.file(pack);
     const bytesOf = (kind: BlockKind): number => file.blocksOf(kind).reduce((sum, { length }) => sum + length, 0);
@@ -66,7 +67,7 @@ async function lookupAmong(core: Core, count: number): Promise<Figure> {
   function* rows() {
     for (let at = 0; at < count; at++) {
       const path = pathOf("tree", at);
-      yield [toRow({ ...sample, path, inode: BigInt(at), sha256: sha256Of(Buffer.from(keyOf(path))) })];
+      yield [toRow({ ...sample, path, inode: BigInt(at), sha256: sha256Of(Buffer.from(headKeyOf(path))) })];
     }
   }
   const manifest = { ...EMPTY, heads: [await newTable(dependenciesOf(core), "draft", rows(), new Throttle(0))] };

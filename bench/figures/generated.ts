@@ -17,7 +17,7 @@ import { Incarnation } from "../../services/storage/protocol/incarnation.js";
 import { Closing } from "../../services/storage/recovery/closing.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
-import { digested } from "../../test/history/packs/shelf.js";
+import { digested } from "../../test/history/packs/fixture.js";
 import { sampleContent, sampleRecord } from "../../test/storage/journal/sample.js";
 
 /** What merges leave in a pack at most. */
@@ -52,11 +52,13 @@ export async function generate(root: string, { changes, pathOf, live, policies }
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
 
   const recordOf = (sequence: number): OperationRecord => {
-    const [operation, path] = [operationId(author, sequence), pathOf(sequence) as FilePath];
+    const operation = operationId(author, sequence);
+    const path = pathOf(sequence) as FilePath;
     const { revision: baseRevision = 0, operation: baseOperation = NO_OPERATION } = heads.get(path) ?? {};
     const revision = baseRevision + 1;
     heads.set(path, { revision, operation });
-    const [record, bytes] = [sampleRecord(operation, randomUUID(), 0), contentOf(path, revision)];
+    const record = sampleRecord(operation, randomUUID(), 0);
+    const bytes = contentOf(path, revision);
     const timeMs = GENERATED_MS + sequence;
     const change = {
       ...{ ...record.changes[0]!, path, epoch: revision, revision, baseRevision, baseOperation },

@@ -142,13 +142,16 @@ class Side {
  * Each has the machine alone in its turn, so its background work slows only its own writers.
  */
 async function writes(directory: string): Promise<Figure[]> {
-  const [plain, copied] = [path.join(directory, "without"), path.join(directory, "mirrored")];
+  const plain = path.join(directory, "without");
+  const copied = path.join(directory, "mirrored");
   return await served(plain, { SAFEFILE_COMPACT_MS: String(WRITE_MS) }, (...plainly) =>
     served(copied, mirrorIn(copied), async (...mirroring) => {
       using without = new Side(...plainly);
       using withMirror = new Side(...mirroring);
       const compare = async (ms: number): Promise<string> => {
-        let [turns, own, other] = [0, 0, 0];
+        let turns = 0;
+        let own = 0;
+        let other = 0;
         for (const endMs = performance.now() + ms; performance.now() < endMs; turns++) {
           own += await withMirror.turn();
           other += await without.turn();

@@ -25,12 +25,14 @@ export const packedHistory: Measure = async (cleanup, directory) => {
     SAFEFILE_COMPACT_MS: "86400000",
     SAFEFILE_INDEX_BYTES_MAX: `${2 ** 30}`,
   });
-  const [client, replica] = [safefile.clients[0]!, safefile.replicas[0]!];
+  const client = safefile.clients[0]!;
+  const replica = safefile.replicas[0]!;
   const redis = new Redis(safefile.redis.url);
   cleanup.defer(() => redis.disconnect());
   await redis.flushall();
   const emptyBytes = await usedBytes(redis);
-  const [before, beganMs] = [(await usageOf(replica.pid))!, performance.now()];
+  const before = (await usageOf(replica.pid))!;
+  const beganMs = performance.now();
   assert.equal((await client.rebuildIndex({ deadlineMs: 3_600_000 })).revisions, BigInt(REVISIONS));
   const seconds = (performance.now() - beganMs) / 1_000;
   const after = (await usageOf(replica.pid))!;

@@ -35,9 +35,9 @@ export const replay: Measure = async (cleanup, directory) => [
 /** In the worst case the power cut has lost all files, and the replica publishes each of them again. */
 async function start(cleanup: Cleanup, directory: string, left: "all files kept" | "all files lost"): Promise<Figure> {
   await mkdir(directory);
-  const place = { cleanup, directory };
-  const safefile = await startSafefile(place, 1, env);
-  const worker = new Worker(await stream(safefile, place));
+  const environment = { cleanup, directory };
+  const safefile = await startSafefile(environment, 1, env);
+  const worker = new Worker(await stream(safefile, environment));
   const load = { workload: "write", concurrency: 256, paths: PATHS, sizeBytes: SIZE_BYTES, ms: 0 } as const;
   await worker.run({ ...load, count: OPERATIONS });
   for (const replica of safefile.replicas) await replica.kill();

@@ -6,7 +6,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
 import { Redis } from "ioredis";
-import { listOf } from "../../test/history/packs/shelf.js";
+import { listOf } from "../../test/history/packs/fixture.js";
 import type { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
 import { type Replica, startReplica } from "../../test/support/replica.js";

@@ -62,7 +62,8 @@ async function other(
 
 export const versions: Measure = async (cleanup, directory) => {
   const { clients, replicas, volume } = await startSafefile({ cleanup, directory }, 1, SETTINGS);
-  const [client, replica] = [clients[0]!, replicas[0]!];
+  const client = clients[0]!;
+  const replica = replicas[0]!;
   const startSeconds = (await usageOf(replica.pid))!.processorSeconds;
   const put: Job = {
     command: [

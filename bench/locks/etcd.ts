@@ -19,7 +19,8 @@ const START_MS_MAX = 20_000;
 export async function startEtcd(cleanup: Cleanup, binary: string, flags: readonly string[]): Promise<string> {
   const directory = await mkdtemp(path.join(process.env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-etcd-"));
   cleanup.defer(() => rm(directory, { recursive: true, force: true }));
-  const [clients, peers] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const clients = `http://127.0.0.1:${await freePort()}`;
+  const peers = `http://127.0.0.1:${await freePort()}`;
   const child = spawn(
     binary,
     [

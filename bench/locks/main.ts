@@ -41,7 +41,8 @@ try {
     const started = Array.from({ length: SERVERS }, () => startRedis({ cleanup, appendonly }));
     return (await Promise.all(started)).map(({ url }) => url);
   };
-  const [forgetful, durable] = [await servers(false), await servers(true)];
+  const forgetful = await servers(false);
+  const durable = await servers(true);
   const control = durable.map((url) => new Redis(url));
   cleanup.defer(() => control.map((client) => client.disconnect()));
   const synced = (when: "everysec" | "always") => () =>
@@ -122,7 +123,9 @@ try {
     ["redlock", Math.ceil(STALL_RUNS / 20)],
   ] as const) {
     const contender = await start(name, name, 2, forgetful, STALL_LEASE_MS);
-    let [count, longestMs, overlaps] = [0, 0, 0];
+    let count = 0;
+    let longestMs = 0;
+    let overlaps = 0;
     for (let run = 0; run < runs; run++) {
       const found = await contender.run(`stall/${run}`, 16, STALL_RUN_MS, { pairsMax: STALL_PAIRS });
       longestMs = Math.max(longestMs, found.stallMs);

@@ -60,7 +60,9 @@ export function findings(
     .filter(({ grantedMs }) => grantedMs >= fromMs && grantedMs <= untilMs)
     .sort((left, right) => left.grantedMs - right.grantedMs);
   const handOffs: number[] = [];
-  let [stallMs, overlaps, lastMs] = [0, 0, fromMs];
+  let stallMs = 0;
+  let overlaps = 0;
+  let lastMs = fromMs;
   for (const [at, { grantedMs }] of pairs.entries()) {
     const before = pairs[at - 1];
     if (before) handOffs.push(Math.max(0, grantedMs - before.releasedMs));
@@ -83,7 +85,8 @@ export function findings(
 
 function overtakings(pairs: readonly Pair[]): { overtakings: number; overtakenMs: number } {
   const earliestLaterMs = new Map<number, number>();
-  let [count, mostMs] = [0, 0];
+  let count = 0;
+  let mostMs = 0;
   for (const { askedMs, priority } of pairs.toReversed()) {
     const byMs = askedMs - (earliestLaterMs.get(priority) ?? Number.POSITIVE_INFINITY);
     if (byMs > 0) {

@@ -8,7 +8,8 @@ import path from "node:path";
 export function bareProtocol(root: string): (file: string, bytes: Uint8Array) => Promise<void> {
   const epochs = new Map<string, number>();
   return async (file, bytes) => {
-    const [own, live] = [path.join(root, "own", file), path.join(root, "live", file)];
+    const own = path.join(root, "own", file);
+    const live = path.join(root, "live", file);
     const epoch = epochs.get(file) ?? 0;
     epochs.set(file, epoch + 1);
     if (epoch === 0) {

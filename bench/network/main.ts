@@ -66,7 +66,8 @@ async function measure(name: string, start: Start): Promise<void> {
     const loop = new HandLoop(`${mount}/by-hand`);
     const hand: Write = (file) => loop.write(file, BYTES);
     const safefile: Write = async (file) => running[0]?.client.write(file, BYTES);
-    const [overwrite, call] = [bareProtocol(`${mount}/bare`), await bareService(cleanup, `${mount}/served`)];
+    const overwrite = bareProtocol(`${mount}/bare`);
+    const call = await bareService(cleanup, `${mount}/served`);
     const bare: Write = (file) => overwrite(file, BYTES);
     const served: Write = (file) => call(file, BYTES);
     // The second time replaces files.

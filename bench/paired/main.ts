@@ -35,13 +35,15 @@ interface Side {
 }
 
 async function start(cleanup: Cleanup, main?: string): Promise<Side> {
-  const [volume, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
+  const volume = await tempVolume(cleanup);
+  const redis = await startRedis({ cleanup });
   const { address, pid } = await startReplica({ cleanup, volume, redis: [redis.url], ...(main && { main }) });
   const client = new SafefileClient({ address });
   cleanup.defer(() => client.close());
   const worker = new Worker(unary([client]));
   const run = async (load: Load): Promise<Round> => {
-    const [startUs, startMs] = [processorUs(pid), performance.now()];
+    const startUs = processorUs(pid);
+    const startMs = performance.now();
     const { perSecond } = await worker.run(load);
     return { perSecond, callUs: (processorUs(pid) - startUs) / ((perSecond * (performance.now() - startMs)) / 1000) };
   };

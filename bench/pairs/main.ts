@@ -58,7 +58,8 @@ async function measure(cleanup: Cleanup, replicaCount: number): Promise<Findings
     // These read all packs, and the store grows with each pair. So each row takes their times anew.
     if (first !== pairs.at(-1)?.calls[0].name)
       for (const names of stale) for (const name of READ_ALL_PACKS) names.add(name);
-    const [firstMs, secondMs] = [await aloneMsOf(first, 0), await aloneMsOf(second, replicaCount - 1)];
+    const firstMs = await aloneMsOf(first, 0);
+    const secondMs = await aloneMsOf(second, replicaCount - 1);
     // The shorter call begins so early that it would end before the longer one.
     const delayMs = (firstMs - secondMs) * ((at * GOLDEN_RATIO) % 1);
     const calls = [

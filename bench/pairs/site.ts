@@ -85,8 +85,10 @@ export class Site {
 
   /** Overwrites a file of its own until `over`. Returns the time of its slowest write. */
   async #write(writer: number, over: AbortSignal): Promise<number> {
-    const [client, path] = [this.clients[writer % this.clients.length]!, `writers/${writer}`];
-    let [slowestMs, text] = [0, ""];
+    const client = this.clients[writer % this.clients.length]!;
+    const path = `writers/${writer}`;
+    let slowestMs = 0;
+    let text = "";
     do {
       const fromMs = performance.now();
       text = `${fromMs}`;

@@ -27,7 +27,8 @@ const cleanup = new Cleanup();
 try {
   const base = await mkdtemp(path.join(process.env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-profile-"));
   cleanup.defer(() => rm(base, { recursive: true, force: true }));
-  const [volume, dir] = [path.join(base, "volume"), path.join(base, "redis")];
+  const volume = path.join(base, "volume");
+  const dir = path.join(base, "redis");
   for (const each of [volume, dir, out]) await mkdir(each, { recursive: true });
   const redis = await startRedis({ cleanup, appendonly: true, dir });
   const file = path.join(out, "recorded.json");

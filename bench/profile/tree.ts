@@ -39,7 +39,8 @@ export function treeOf(profile: Profiler.Profile): Frame {
     if (!node) return 0;
     const { functionName, url } = node.callFrame;
     if (IDLE.has(functionName) || IDLE.has(`${functionName} ${url}`)) return 0;
-    const [name, origin] = [functionName || "(anonymous)", originOf(url)];
+    const name = functionName || "(anonymous)";
+    const origin = originOf(url);
     const key = `${name} ${origin}`;
     const frame = caller.callees.get(key) ?? newFrame(name, origin);
     caller.callees.set(key, frame);

@@ -2,7 +2,7 @@ import { SafefileClient } from "@safefile/client";
 import { Closing } from "../../services/storage/recovery/closing.js";
 import { startCore } from "../../test/support/core.js";
 import { type Replica, startReplica } from "../../test/support/replica.js";
-import type { Place } from "../contender.js";
+import type { Environment } from "../contender.js";
 import { type Safefile, startSafefile } from "../contenders/safefile.js";
 import { Served } from "../trees/served.js";
 
@@ -12,15 +12,15 @@ export class ShareSite {
   private replica: Replica;
 
   private constructor(
-    private readonly place: Place,
+    private readonly environment: Environment,
     private readonly first: Safefile,
   ) {
     this.client = first.clients[0]!;
     this.replica = first.replicas[0]!;
   }
 
-  static async start(place: Place): Promise<ShareSite> {
-    return new ShareSite(place, await startSafefile(place, 1));
+  static async start(environment: Environment): Promise<ShareSite> {
+    return new ShareSite(environment, await startSafefile(environment, 1));
   }
 
   get served(): Served {
@@ -33,7 +33,7 @@ export class ShareSite {
    */
   async merge(): Promise<{ before: number; after: number }> {
     const { volume, redis } = this.first;
-    const { cleanup } = this.place;
+    const { cleanup } = this.environment;
     await this.replica.stop();
     const core = await startCore(volume, redis.url, { isUnwrapped: true, config: { compactBytesPerSecond: 0 } });
     const count = async (): Promise<number> => (await core.history.manifests.current()).manifest.packs.length;

@@ -1,6 +1,6 @@
 import type { Content } from "./content.js";
 import { Fold } from "./fold.js";
-import { describe, type Told } from "./told.js";
+import { describe, type Reported } from "./reported.js";
 import { Violation } from "./violation.js";
 
 /** The effect of a change on the content of a path. Undefined stands for no content. */
@@ -49,7 +49,7 @@ export class Account {
   revision = 0;
   content: Content | undefined;
   readonly fold = new Fold();
-  readonly recent: Told[] = [];
+  readonly recent: Reported[] = [];
   /** Changes whose outcome is still unknown. */
   open: readonly Change[] = [];
 
@@ -70,16 +70,18 @@ export class Account {
   }
 
   /** Adds the next revision, which `change` made and whose effect it must have. */
-  enter(told: Told, change: Change): void {
+  enter(reported: Reported, change: Change): void {
     const known = `revision ${this.revision} is the newest`;
-    if (told.revision !== this.revision + 1) throw Violation.at(this.path, known, `${describe(told)} comes next`);
+    if (reported.revision !== this.revision + 1)
+      throw Violation.at(this.path, known, `${describe(reported)} comes next`);
     const content = change.effects.get(this)?.(this.content);
-    const due = { ...told, id: change.id, sha256: content?.sha256 ?? "" };
-    if (told.id !== due.id || told.sha256 !== due.sha256) throw Violation.at(this.path, describe(due), describe(told));
-    this.revision = told.revision;
+    const due = { ...reported, id: change.id, sha256: content?.sha256 ?? "" };
+    if (reported.id !== due.id || reported.sha256 !== due.sha256)
+      throw Violation.at(this.path, describe(due), describe(reported));
+    this.revision = reported.revision;
     this.content = content;
-    this.fold.add(told);
-    this.recent.push(told);
+    this.fold.add(reported);
+    this.recent.push(reported);
     if (this.recent.length > RECENT_MAX) this.recent.shift();
     if (!this.open.includes(change)) return;
     this.open = this.open.filter((each) => each !== change);
@@ -87,11 +89,11 @@ export class Account {
   }
 
   /** Learns new revisions, oldest first. Only open changes can have made them. Returns whether there were any. */
-  learn(history: readonly Told[]): boolean {
-    for (const told of history) {
-      const change = this.open.find(({ id }) => id === told.id);
-      if (!change) throw Violation.at(this.path, `revision ${this.revision} is the newest`, describe(told));
-      this.enter(told, change);
+  learn(history: readonly Reported[]): boolean {
+    for (const reported of history) {
+      const change = this.open.find(({ id }) => id === reported.id);
+      if (!change) throw Violation.at(this.path, `revision ${this.revision} is the newest`, describe(reported));
+      this.enter(reported, change);
     }
     return history.length > 0;
   }

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import type { Account, Seen } from "./account.js";
 import type { Caller } from "./caller.js";
 import { piecesIn, sha256Of } from "./content.js";
 import type { Meter } from "./meter.js";
 import { type OwnPaths, PAGE } from "./own-paths.js";
-import { describe, hasExpired, toldBy } from "./told.js";
+import { describe, hasExpired, reportedBy } from "./reported.js";
 import { Violation } from "./violation.js";
 
 /** The share of reads that read an uploaded file of several megabytes. */
@@ -14,21 +14,21 @@ const UPLOADED_ODDS = 0.02;
 /** The share of reads that take any file, which may be deleted. */
 const ABSENT_ODDS = 0.1;
 /** How often a file that an open change may have changed is read until it must agree. */
-const LOOKS_MAX = 50;
-const LOOK_MS = 200;
+const READS_MAX = 50;
+const POLL_MS = 200;
 
 /** Reads one worker's paths in every possible way and compares the answers with what the worker knows. */
 export class Auditor {
   constructor(
     private readonly own: OwnPaths,
     private readonly caller: Caller,
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly meter: Meter,
     private readonly retentionMs: number,
   ) {}
 
   async read(): Promise<void> {
-    const account = this.dice.chance(UPLOADED_ODDS) ? this.dice.of(this.own.uploaded) : this.some();
+    const account = this.rng.chance(UPLOADED_ODDS) ? this.rng.of(this.own.uploaded) : this.some();
     await this.compare("read", account, async (client) => {
       const { bytes, file } = await client.read(account.path);
       piecesIn(account.path, bytes);
@@ -58,32 +58,32 @@ export class Auditor {
 
   /** Compares the newest revisions with the last acknowledged ones. */
   async history(): Promise<void> {
-    const account = this.dice.of(this.own.accounts);
+    const account = this.rng.of(this.own.accounts);
     if (account.isInDoubt) await this.own.look(account);
     const newest = await this.own.newest(account, (_, count) => count < PAGE);
     for (const due of account.recent) {
-      const told = newest.find(({ revision }) => revision === due.revision);
-      if (!told && this.mayBeGone(account, due.revision)) continue;
-      if (!told || told.id !== due.id || told.sha256 !== due.sha256)
-        throw Violation.at(account.path, describe(due), told ? describe(told) : "no such revision");
+      const reported = newest.find(({ revision }) => revision === due.revision);
+      if (!reported && this.mayBeGone(account, due.revision)) continue;
+      if (!reported || reported.id !== due.id || reported.sha256 !== due.sha256)
+        throw Violation.at(account.path, describe(due), reported ? describe(reported) : "no such revision");
     }
     this.meter.ended("revisions", "answered");
   }
 
   /** Reads any earlier revision. It must be complete and have the bytes that the list promises. */
   async past(): Promise<void> {
-    const account = this.dice.of(this.own.files);
+    const account = this.rng.of(this.own.files);
     if (account.revision === 0) return;
-    const revision = 1 + this.dice.below(account.revision);
+    const revision = 1 + this.rng.below(account.revision);
     const due = account.recent.find((each) => each.revision === revision);
     if (due?.sha256 === "") return;
     try {
       const found = await this.caller.read((client) => client.readRevision(account.path, revision));
       piecesIn(account.path, found.bytes);
-      const listed = toldBy(found.revision);
-      const told = { ...listed, sha256: sha256Of(found.bytes) };
-      if (told.sha256 !== listed.sha256 || (due && (due.id !== told.id || due.sha256 !== told.sha256)))
-        throw Violation.at(account.path, describe(due ?? listed), describe(told));
+      const listed = reportedBy(found.revision);
+      const reported = { ...listed, sha256: sha256Of(found.bytes) };
+      if (reported.sha256 !== listed.sha256 || (due && (due.id !== reported.id || due.sha256 !== reported.sha256)))
+        throw Violation.at(account.path, describe(due ?? listed), describe(reported));
     } catch (error) {
       if (isReason(error, "BACKUP_VERSION") && this.mayBeGone(account, revision))
         return this.meter.ended("read of a revision", "removed");
@@ -103,7 +103,7 @@ export class Auditor {
   /** Any file, but mostly one that exists. */
   private some(): Account {
     const present = this.own.one(({ content }) => content !== undefined);
-    return present && !this.dice.chance(ABSENT_ODDS) ? present : this.dice.of(this.own.files);
+    return present && !this.rng.chance(ABSENT_ODDS) ? present : this.rng.of(this.own.files);
   }
 
   /** Compares a live file with what is known. If they differ, an open change may turn out to be committed. */
@@ -118,9 +118,9 @@ export class Auditor {
         throw error;
       });
       if (account.is(seen)) break;
-      if (!account.isInDoubt || looks === LOOKS_MAX) differs(account, seen);
+      if (!account.isInDoubt || looks === READS_MAX) differs(account, seen);
       await this.own.look(account);
-      await sleep(LOOK_MS);
+      await sleep(POLL_MS);
     }
     account.giveUp();
     this.meter.ended(operation, "answered");

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
 import { type ChangeOptions, SafefileClient, SafefileError } from "@safefile/client";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import type { Kind, Meter } from "./meter.js";
 import { Violation } from "./violation.js";
 
@@ -52,7 +52,7 @@ export class Caller {
 
   constructor(
     private readonly addresses: readonly string[],
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly meter: Meter,
   ) {
     this.client = this.connect();
@@ -97,7 +97,7 @@ export class Caller {
         try {
           const options = { requestId: id, labels: { id } };
           const result = await call(this.next(), options);
-          const isAskedAgain = this.dice.chance(DOUBLE_ODDS);
+          const isAskedAgain = this.rng.chance(DOUBLE_ODDS);
           return { outcome: "COMMITTED", result: isAskedAgain ? await this.double(id, result, call, options) : result };
         } catch (error) {
           const failure = this.judged(error);
@@ -110,7 +110,7 @@ export class Caller {
           const isAnswer = failure.reason !== undefined && code !== Code.UNAVAILABLE;
           if (outcome === "NOT_COMMITTED" && isAnswer)
             return { outcome: mayStillRun ? "UNKNOWN" : "NOT_COMMITTED", reason };
-          if (this.dice.chance(LEAVE_ODDS)) return { outcome: isOpen ? "UNKNOWN" : "NOT_COMMITTED", reason };
+          if (this.rng.chance(LEAVE_ODDS)) return { outcome: isOpen ? "UNKNOWN" : "NOT_COMMITTED", reason };
           await this.again(failure, startMs);
         }
       }
@@ -150,9 +150,9 @@ export class Caller {
 
   /** Connects to a random replica, and to the next ones when that one is gone. */
   connect(): SafefileClient {
-    const first = this.dice.below(this.addresses.length);
+    const first = this.rng.below(this.addresses.length);
     const inTurn = [...this.addresses.slice(first), ...this.addresses.slice(0, first)];
-    const retry = this.dice.chance(HASTY_ODDS) ? { attemptsMax: 1 } : {};
+    const retry = this.rng.chance(HASTY_ODDS) ? { attemptsMax: 1 } : {};
     connections += 1;
     const windows = { receiveBytes: RECEIVE_BYTES + connections };
     return new SafefileClient({ address: `ipv4:${inTurn.join(",")}`, retry, windows });
@@ -169,7 +169,7 @@ export class Caller {
   private async again(failure: SafefileError, startMs: number): Promise<void> {
     if (performance.now() - startMs > ANSWER_MS_MAX)
       throw Violation.at(failure.metadata.path ?? "", `an answer within ${ANSWER_MS_MAX} ms`, `${failure}`);
-    await sleep(this.dice.below(AGAIN_MS_MAX));
+    await sleep(this.rng.below(AGAIN_MS_MAX));
     this.reconnect();
   }
 }

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { SafefileClient } from "@safefile/client";
 import { Redis } from "ioredis";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import type { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
 import { Member, type MemberOptions } from "./member.js";
@@ -44,7 +44,8 @@ export class Cluster {
 
   /** Keeps the volume, the data of Redis and any mirror in `base`. */
   static async start(cleanup: Cleanup, base: string, settings: Settings): Promise<Cluster> {
-    const [volume, dir] = [path.join(base, "volume"), path.join(base, "redis")];
+    const volume = path.join(base, "volume");
+    const dir = path.join(base, "redis");
     for (const directory of [volume, dir]) await mkdir(directory);
     const env = environmentOf(settings);
     if (Number.isFinite(settings.mirrorMs)) {
@@ -93,10 +94,10 @@ export class Cluster {
   }
 
   /** Kills a random replica at a random moment in the middle of each period, and starts it again at once. */
-  async killAll(dice: Dice, periodMs: number, untilMs: number, now: () => number, killed: (kill: Kill) => void) {
+  async killAll(rng: Rng, periodMs: number, untilMs: number, now: () => number, killed: (kill: Kill) => void) {
     for (let period = 0; (period + 1) * periodMs <= untilMs; period++) {
-      await sleep(Math.max(0, (period + 0.1 + 0.8 * (dice.below(1_000) / 1_000)) * periodMs - now()));
-      const member = this.members[dice.below(MORTAL)] as Member;
+      await sleep(Math.max(0, (period + 0.1 + 0.8 * (rng.below(1_000) / 1_000)) * periodMs - now()));
+      const member = this.members[rng.below(MORTAL)] as Member;
       const atMs = now();
       this.deaths += 1;
       this.dead.push([`${member.name}-death-${this.deaths}`, await member.kill()]);

@@ -1,6 +1,6 @@
 import { RevisionKind, type SafefileClient } from "@safefile/client";
-import { Book } from "./book.js";
-import { describe, toldBy } from "./told.js";
+import { AnswerLog } from "./answer-log.js";
+import { describe, reportedBy } from "./reported.js";
 import { Violation } from "./violation.js";
 
 /** How many lines are printed: the newest answers and revisions, and the oldest differences. */
@@ -12,7 +12,7 @@ const COMMITTED = "COMMITTED ";
 export async function describeEnd(error: unknown, books: string, client: SafefileClient): Promise<string> {
   if (!(error instanceof Violation)) return `FAILURE: ${error instanceof Error ? error.stack : error}\n`;
   const path = error.message.split("\n")[0] as string;
-  const noted = await Book.about(books, path);
+  const noted = await AnswerLog.about(books, path);
   const history = await historyOf(client, path);
   const acknowledged = new Set(
     noted.flatMap(({ answer }) => (answer.startsWith(COMMITTED) ? [answer.slice(COMMITTED.length)] : [])),
@@ -41,7 +41,7 @@ async function historyOf(client: SafefileClient, path: string): Promise<{ kind: 
   const history: { kind: string; told: string }[] = [];
   try {
     for await (const revision of client.revisions(path, { deadlineMs: HISTORY_MS_MAX }))
-      history.push({ kind: RevisionKind[revision.kind] ?? `${revision.kind}`, told: describe(toldBy(revision)) });
+      history.push({ kind: RevisionKind[revision.kind] ?? `${revision.kind}`, told: describe(reportedBy(revision)) });
   } catch (error) {
     history.push({ kind: "and then", told: `${error}` });
   }

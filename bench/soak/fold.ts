@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Told } from "./told.js";
+import type { Reported } from "./reported.js";
 
 const MODULUS = 1n << 128n;
 
@@ -13,7 +13,7 @@ export class Fold {
     public sum = 0n,
   ) {}
 
-  add({ path, revision, id, sha256 }: Told): void {
+  add({ path, revision, id, sha256 }: Reported): void {
     const digest = createHash("sha256").update(`${path}\n${revision}\n${id}\n${sha256}`).digest("hex");
     this.merge({ count: 1, sum: BigInt(`0x${digest.slice(0, 32)}`) });
   }

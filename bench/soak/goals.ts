@@ -38,14 +38,16 @@ export function budgetGoal(highestMb: readonly number[]): Goal {
 
 /** Compares means, because a single reading depends on when the garbage was collected last. */
 export function growthGoal(usages: readonly Pick<Usage, "atMs" | "residentMb">[]): Goal {
-  const [warmMs, endMs] = [warmMsOf(usages), usages.at(-1)?.atMs ?? 0];
+  const warmMs = warmMsOf(usages);
+  const endMs = usages.at(-1)?.atMs ?? 0;
   const meanMb = (fromMs: number, toMs: number): number => {
     const mbs = usages.flatMap(({ atMs, residentMb }) =>
       atMs > fromMs && atMs <= toMs ? (residentMb.at(-1) ?? []) : [],
     );
     return mbs.reduce((sum, mb) => sum + mb, 0) / mbs.length;
   };
-  const [firstMb, secondMb] = [meanMb(warmMs, endMs / 2), meanMb(endMs / 2, endMs)];
+  const firstMb = meanMb(warmMs, endMs / 2);
+  const secondMb = meanMb(endMs / 2, endMs);
   return {
     subject: "memory of the steady replica",
     what: `the steady replica grows by less than ${GROWTH_MB_MAX} MiB`,
@@ -62,7 +64,8 @@ export function snapshotGoal(calls: readonly Span[], kills: readonly Kill[]): Go
         atMs <= Math.min(toMs, fromMs + SNAPSHOT_MS_MAX) && fromMs <= atMs + Math.max(downMs, DYING_MS),
     );
   const msOf = (some: readonly Span[]): number[] => some.map(({ fromMs, toMs }) => toMs - fromMs);
-  const [alone, met] = [msOf(calls.filter((call) => !meetsKill(call))), msOf(calls.filter(meetsKill))];
+  const alone = msOf(calls.filter((call) => !meetsKill(call)));
+  const met = msOf(calls.filter(meetsKill));
   const longest = (all: readonly number[]): string => `${Math.max(0, ...all).toLocaleString("en")} ms`;
   const slow = alone.filter((ms) => ms > SNAPSHOT_MS_MAX).length;
   return {

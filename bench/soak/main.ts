@@ -7,11 +7,10 @@ import { mkdir, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Dice } from "../../test/locks/leases/dice.js";
+import { Rng } from "../../test/locks/leases/rng.js";
 import { Cleanup } from "../../test/support/cleanup.js";
 import { publish } from "../results.js";
 import { Cluster } from "./cluster.js";
-import { Crew } from "./crew.js";
 import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
 import { budgetGoal, growthGoal, mirrorGoal, snapshotGoal } from "./goals.js";
@@ -24,6 +23,7 @@ import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
 import type { Order } from "./worker.js";
+import { WorkerPool } from "./worker-pool.js";
 
 const PROCESSES = 2;
 const READINGS_A_LINE = 6;
@@ -55,11 +55,11 @@ async function run(cluster: Cluster): Promise<void> {
     const callMs = (1_000 * names.length) / callsPerSecond;
     return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS, retentionMs, callMs };
   });
-  const crew = Crew.start(cleanup, orders, (reading, at) => recording.hear(reading, at));
-  const protection = new Protection(settings, cluster, crew, watcher);
+  const pool = WorkerPool.start(cleanup, orders, (reading, at) => recording.hear(reading, at));
+  const protection = new Protection(settings, cluster, pool, watcher);
   const protecting = protection.run(AbortSignal.timeout(Math.ceil(untilMs)));
   const never = new Promise<never>(() => undefined);
-  const failed = Promise.race([crew.failed, watcher.failed, cluster.failed, protecting.then(() => never)]);
+  const failed = Promise.race([pool.failed, watcher.failed, cluster.failed, protecting.then(() => never)]);
 
   const measureAll = async (): Promise<void> => {
     for (let at = 0; at * READING_MS <= untilMs; at++) {
@@ -68,22 +68,22 @@ async function run(cluster: Cluster): Promise<void> {
       if (at > 0 && at % READINGS_A_LINE === 0) process.stderr.write(progress(now()));
     }
   };
-  const killing = cluster.killAll(new Dice(seed), killSeconds * 1_000, untilMs, now, (kill) =>
+  const killing = cluster.killAll(new Rng(seed), killSeconds * 1_000, untilMs, now, (kill) =>
     recording.kills.push(kill),
   );
   await Promise.race([Promise.all([measureAll(), killing, sleep(untilMs)]), failed]);
-  const [worked] = await Promise.race([Promise.all([crew.stop(), protecting]), failed]);
+  const [worked] = await Promise.race([Promise.all([pool.stop(), protecting]), failed]);
   const dues = [...worked, ...(protection.outsider?.dues ?? [])];
-  const pictures = protection.photographer?.pictures ?? [];
+  const pictures = protection.snapshotter?.pictures ?? [];
   process.stderr.write(`${progress(now())}comparing ${dues.length} paths with their histories\n`);
   const judged = await Promise.race([
-    judge({ clients, volume, dues, pictures, watcher, dice: new Dice(seed), retentionMs }),
+    judge({ clients, volume, dues, pictures, watcher, rng: new Rng(seed), retentionMs }),
     failed,
   ]);
   process.stderr.write(`${(now() / 60_000).toFixed(1)} min: compared ${judged.revisions} revisions\n`);
   await Promise.race([protection.judge(judged.heads), failed]);
   await writeFile(new URL(`../../../bench/${figureNameOf(settings)}`, import.meta.url), figureOf(recording));
-  const snapshots = protection.photographer?.calls.map(({ fromMs, toMs }) => ({
+  const snapshots = protection.snapshotter?.calls.map(({ fromMs, toMs }) => ({
     fromMs: fromMs - startMs,
     toMs: toMs - startMs,
   }));

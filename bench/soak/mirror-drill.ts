@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { SafefileClient } from "@safefile/client";
-import { PATIENCE_MS, type Patience } from "./patience.js";
-import { describe, type Told, toldBy } from "./told.js";
+import { describe, type Reported, reportedBy } from "./reported.js";
+import { PATIENCE_MS, type Retrier } from "./retrier.js";
 import { Violation } from "./violation.js";
 
 const SERVER = fileURLToPath(new URL("../../services/server/main.js", import.meta.url));
@@ -24,14 +24,12 @@ export class MirrorDrill {
 
   constructor(
     private readonly url: string,
-    private readonly patience: Patience,
+    private readonly retrier: Retrier,
   ) {}
 
   /** A lag is only recorded: it depends on the machine and on the kills. */
   async look(): Promise<void> {
-    const { lag, refused, problem } = await this.patience.call(MIRROR, (client, signal) =>
-      client.getMirror({ signal }),
-    );
+    const { lag, refused, problem } = await this.retrier.call(MIRROR, (client, signal) => client.getMirror({ signal }));
     if (refused) throw Violation.at(MIRROR, "it takes the history of its volume", problem);
     this.lagMsMax = Math.max(this.lagMsMax, lag ? durationMs(lag) : 0);
     this.count();
@@ -39,7 +37,8 @@ export class MirrorDrill {
 
   /** Each file stays for `mirrorKeepMs`, which is longer than the time between two looks. */
   private count(): void {
-    const [directory, before] = [fileURLToPath(this.url), this.arrived];
+    const directory = fileURLToPath(this.url);
+    const before = this.arrived;
     this.arrived = new Set();
     for (const key of globSync("{manifests,packs,objects,audit}/**", { cwd: directory })) {
       const stat = statSync(join(directory, key), { throwIfNoEntry: false });
@@ -52,9 +51,9 @@ export class MirrorDrill {
 
   /** Waits until the mirror has caught up, reads all its states back, and rebuilds the newest in `directory`. */
   async rebuild(directory: string): Promise<void> {
-    await this.patience.call(MIRROR, (client, signal) => client.waitForMirror({ signal }));
+    await this.retrier.call(MIRROR, (client, signal) => client.waitForMirror({ signal }));
     this.count();
-    await this.patience.call(MIRROR, async (client, signal) => {
+    await this.retrier.call(MIRROR, async (client, signal) => {
       for await (const { event } of client.verifyMirror({ allStates: true, dryRun: true, signal })) {
         if (event.case === "finding") throw Violation.at(event.value.key, "a sound mirror", event.value.message);
         if (event.case === "summary")
@@ -73,10 +72,11 @@ export class MirrorDrill {
 }
 
 /** Each path must have the same newest revision on the rebuilt volume, also if that is a deletion. */
-export async function compareHeads(rebuilt: Patience, heads: ReadonlyMap<string, Told>): Promise<void> {
+export async function compareHeads(rebuilt: Retrier, heads: ReadonlyMap<string, Reported>): Promise<void> {
   for (const [path, head] of heads) {
     const newest = async (client: SafefileClient, signal: AbortSignal): Promise<string> => {
-      for await (const revision of client.revisions(path, { pageSize: 1, signal })) return describe(toldBy(revision));
+      for await (const revision of client.revisions(path, { pageSize: 1, signal }))
+        return describe(reportedBy(revision));
       return "no revision";
     };
     const found = await rebuilt.call(path, newest);

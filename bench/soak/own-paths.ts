@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason } from "@safefile/client";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import { Account } from "./account.js";
 import type { Caller } from "./caller.js";
-import { type Told, toldBy } from "./told.js";
+import { type Reported, reportedBy } from "./reported.js";
 
 /** So few small files that they are often deleted, created again and moved onto each other. */
 const FILES = 32;
 const UPLOADED_FILES = 2;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 export const PAGE = 20;
 
 /** The paths that only one worker changes. So it knows the correct result of every call. */
@@ -20,7 +20,7 @@ export class OwnPaths {
   constructor(
     worker: string,
     private readonly caller: Caller,
-    private readonly dice: Dice,
+    private readonly rng: Rng,
   ) {
     this.directory = `own/${worker}`;
     const named = (kind: string, count: number) =>
@@ -36,7 +36,7 @@ export class OwnPaths {
   /** A random small file that suits, if there is one. */
   one(suits: (account: Account) => boolean): Account | undefined {
     const found = this.files.filter(suits);
-    return found.length > 0 ? this.dice.of(found) : undefined;
+    return found.length > 0 ? this.rng.of(found) : undefined;
   }
 
   /** Checks whether open changes have appeared in the history, up to the revision before `before`. */
@@ -46,14 +46,14 @@ export class OwnPaths {
   }
 
   /** Reads the newest revisions while `goesOn` returns true. Returns them oldest first. */
-  newest({ path }: Account, goesOn: (told: Told, count: number) => boolean): Promise<Told[]> {
+  newest({ path }: Account, goesOn: (reported: Reported, count: number) => boolean): Promise<Reported[]> {
     return this.caller.read(async (client) => {
-      const newest: Told[] = [];
+      const newest: Reported[] = [];
       try {
         for await (const revision of client.revisions(path, { pageSize: PAGE })) {
-          const told = toldBy(revision);
-          if (!goesOn(told, newest.length)) break;
-          newest.push(told);
+          const reported = reportedBy(revision);
+          if (!goesOn(reported, newest.length)) break;
+          newest.push(reported);
         }
       } catch (error) {
         // The path has no history.
@@ -69,7 +69,7 @@ export class OwnPaths {
       while (account.isInDoubt) {
         await this.look(account);
         account.giveUp();
-        await sleep(LOOK_MS);
+        await sleep(POLL_MS);
       }
   }
 }

@@ -1,13 +1,13 @@
 import { type Revision, type SafefileClient, Transaction } from "@safefile/client";
 import { contentOf } from "../../test/crash/content.js";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import { type Account, Change, type Effect } from "./account.js";
-import type { Book } from "./book.js";
+import type { AnswerLog } from "./answer-log.js";
 import { ABOUT_THE_FILE, type Caller, type Options } from "./caller.js";
 import { Content } from "./content.js";
 import type { Kind, Meter } from "./meter.js";
 import type { OwnPaths } from "./own-paths.js";
-import { describe, type Told, toldBy } from "./told.js";
+import { describe, type Reported, reportedBy } from "./reported.js";
 import { Violation } from "./violation.js";
 
 const KiB = 1024;
@@ -36,16 +36,16 @@ export class Owner {
     private readonly worker: string,
     private readonly own: OwnPaths,
     private readonly caller: Caller,
-    private readonly dice: Dice,
+    private readonly rng: Rng,
     private readonly meter: Meter,
-    private readonly book: Book,
+    private readonly book: AnswerLog,
   ) {}
 
   async write(): Promise<void> {
-    const account = this.dice.of(this.own.files);
+    const account = this.rng.of(this.own.files);
     const { path, content } = account;
     // Small sizes are as frequent as large ones: there are as many files of 1 to 2 KiB as of 32 to 64 KiB.
-    const piece = this.piece(KiB * (FILE_BYTES_MAX / KiB) ** (this.dice.below(1_000) / 1_000));
+    const piece = this.piece(KiB * (FILE_BYTES_MAX / KiB) ** (this.rng.below(1_000) / 1_000));
     const condition = this.condition(account);
     await this.change(content ? "overwrite" : "create", new Map([[account, to(piece)]]), async (client, options) => [
       (await client.write(path, piece, { ...options, ...condition })).revision,
@@ -55,7 +55,7 @@ export class Owner {
   async append(): Promise<void> {
     const account = this.own.one(({ content }) => (content?.sizeBytes ?? 0) < FILE_BYTES_MAX);
     if (!account) return;
-    const piece = this.piece(PIECE_BYTES_MIN + this.dice.below(PIECE_BYTES_MAX));
+    const piece = this.piece(PIECE_BYTES_MIN + this.rng.below(PIECE_BYTES_MAX));
     await this.change("append", new Map([[account, behind(piece)]]), async (client, options) => [
       (await client.append(account.path, piece, options)).result.revision,
     ]);
@@ -88,14 +88,14 @@ export class Owner {
   async transact(): Promise<void> {
     const steps = new Transaction();
     const effects = new Map<Account, Effect>();
-    const count = 2 + this.dice.below(TRANSACTION_PATHS_MAX - 1);
+    const count = 2 + this.rng.below(TRANSACTION_PATHS_MAX - 1);
     for (let at = 0; at < count; at++) {
       const account = this.own.one((each) => !each.isInDoubt && !effects.has(each));
       if (!account) break;
       const { path, content } = account;
-      const piece = this.piece(PIECE_BYTES_MIN + this.dice.below(TRANSACTION_BYTES_MAX), `.${at}`);
+      const piece = this.piece(PIECE_BYTES_MIN + this.rng.below(TRANSACTION_BYTES_MAX), `.${at}`);
       const condition = this.condition(account);
-      const draw = this.dice.below(4);
+      const draw = this.rng.below(4);
       if (draw === 0 && content) {
         this.pieceBytes -= piece.length;
         steps.remove(path, condition);
@@ -115,8 +115,8 @@ export class Owner {
   }
 
   async upload(): Promise<void> {
-    const account = this.dice.of(this.own.uploaded);
-    const piece = this.piece(UPLOAD_BYTES_MIN + this.dice.below(UPLOAD_BYTES_MAX - UPLOAD_BYTES_MIN));
+    const account = this.rng.of(this.own.uploaded);
+    const piece = this.piece(UPLOAD_BYTES_MIN + this.rng.below(UPLOAD_BYTES_MAX - UPLOAD_BYTES_MIN));
     const effects = new Map([[account, to(piece)]]);
     const call = async (client: SafefileClient, options: Options) => [
       (await client.upload(account.path, piece, options)).revision,
@@ -131,7 +131,7 @@ export class Owner {
 
   /** A precondition that must hold. There is none while a change of the path is open. */
   private condition({ content, revision, isInDoubt }: Account): { ifRevision?: number } {
-    if (isInDoubt || !this.dice.chance(CONDITION_ODDS)) return {};
+    if (isInDoubt || !this.rng.chance(CONDITION_ODDS)) return {};
     return { ifRevision: content ? revision : 0 };
   }
 
@@ -148,7 +148,7 @@ export class Owner {
     if (answer.outcome === "COMMITTED") this.meter.wrote(this.pieceBytes);
     this.pieceBytes = 0;
     if (answer.outcome === "COMMITTED") {
-      for (const revision of answer.result) if (revision) await this.enter(toldBy(revision), change);
+      for (const revision of answer.result) if (revision) await this.enter(reportedBy(revision), change);
       return;
     }
     const { outcome, reason } = answer;
@@ -162,13 +162,13 @@ export class Owner {
     }
   }
 
-  private async enter(told: Told, change: Change): Promise<void> {
-    this.book.note(told.path, `COMMITTED ${describe(told)}`);
-    const account = [...change.effects.keys()].find(({ path }) => path === told.path);
-    if (!account) throw Violation.at(told.path, `${change.id} did not ask for anything here`, describe(told));
+  private async enter(reported: Reported, change: Change): Promise<void> {
+    this.book.note(reported.path, `COMMITTED ${describe(reported)}`);
+    const account = [...change.effects.keys()].find(({ path }) => path === reported.path);
+    if (!account) throw Violation.at(reported.path, `${change.id} did not ask for anything here`, describe(reported));
     // An open change may have made a revision before this one.
-    if (told.revision > account.revision + 1 && account.isInDoubt) await this.own.look(account, told.revision);
-    account.enter(told, change);
+    if (reported.revision > account.revision + 1 && account.isInDoubt) await this.own.look(account, reported.revision);
+    account.enter(reported, change);
   }
 }
 

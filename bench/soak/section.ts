@@ -27,7 +27,8 @@ export function slopeOf(usages: readonly Usage[], read: (usage: Usage) => number
     return usage.atMs < fromMs || used === undefined ? [] : [[usage.atMs / (60 * MINUTE_MS), used] as const];
   });
   const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
-  const [hours, useds] = [mean(points.map(([hour]) => hour)), mean(points.map(([, used]) => used))];
+  const hours = mean(points.map(([hour]) => hour));
+  const useds = mean(points.map(([, used]) => used));
   const over = points.reduce((sum, [hour, used]) => sum + (hour - hours) * (used - useds), 0);
   return over / points.reduce((sum, [hour]) => sum + (hour - hours) ** 2, 0);
 }
@@ -125,18 +126,18 @@ export async function sectionOf(
 }
 
 function protectionLines(settings: Settings, protection: Protection, judged: Judged): string[] {
-  const { outsider, photographer, drill, patience } = protection;
+  const { outsider, snapshotter, drill, retrier } = protection;
   const lines = [
     outsider &&
       `- CAPTURE_SECONDS=${settings.captureMs / 1_000}: each of ${number(outsider.changes)} changes from outside became one revision, in ` +
         `${number(outsider.captures)} captures of the whole volume. ${outsider.takeovers} were taken over, and they left out ${outsider.leftOut} busy entries.`,
-    photographer &&
-      `- SNAPSHOT_SECONDS=${settings.snapshotMs / 1_000}: ${photographer.pictures.length} snapshots had all that was acknowledged before them, and no part ` +
-        `of a change. ${number(photographer.contents)} of their files were read completely, and ${photographer.deleted} snapshots were deleted.`,
+    snapshotter &&
+      `- SNAPSHOT_SECONDS=${settings.snapshotMs / 1_000}: ${snapshotter.pictures.length} snapshots had all that was acknowledged before them, and no part ` +
+        `of a change. ${number(snapshotter.contents)} of their files were read completely, and ${snapshotter.deleted} snapshots were deleted.`,
     drill &&
       `- MIRROR_SECONDS=${settings.mirrorMs / 1_000}: the longest lag was ${number(drill.lagMsMax / 1_000)} s. In the end, ${drill.states} states with ` +
         `${number(drill.sizeBytes / 2 ** 20)} MiB were verified, and a rebuilt volume had the same heads of ${number(judged.heads.size)} paths.`,
-    `- Errors after which these calls were repeated: ${listed(patience.errors) || "none"}.`,
+    `- Errors after which these calls were repeated: ${listed(retrier.errors) || "none"}.`,
   ];
   return lines.filter((line) => line !== undefined);
 }

@@ -1,5 +1,5 @@
 import { Fold } from "./fold.js";
-import type { Told } from "./told.js";
+import type { Reported } from "./reported.js";
 
 /**
  * What the workers of one process know about a path that all workers change. Every change adds one to the value, so
@@ -14,8 +14,8 @@ export class SharedPath {
 
   constructor(readonly path: string) {}
 
-  enter(told: Told): void {
-    this.fold.add(told);
-    this.seen = Math.max(this.seen, told.revision);
+  enter(reported: Reported): void {
+    this.fold.add(reported);
+    this.seen = Math.max(this.seen, reported.revision);
   }
 }

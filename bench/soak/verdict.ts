@@ -1,11 +1,11 @@
 import { IncidentKind, isReason, type Revision, type SafefileClient, SafefileError } from "@safefile/client";
-import type { Dice } from "../../test/locks/leases/dice.js";
+import type { Rng } from "../../test/locks/leases/rng.js";
 import { snapshotTree } from "../../test/support/volume.js";
 import { piecesIn, sha256Of } from "./content.js";
 import { Fold } from "./fold.js";
 import { increment } from "./meter.js";
-import type { Picture } from "./picture.js";
-import { describe, hasExpired, type Told, toldBy } from "./told.js";
+import { describe, hasExpired, type Reported, reportedBy } from "./reported.js";
+import type { SnapshotRecord } from "./snapshot-record.js";
 import { Violation } from "./violation.js";
 import type { Watcher } from "./watcher.js";
 import type { Due } from "./worker.js";
@@ -18,7 +18,7 @@ const PARALLEL = 8;
 const CONTENTS_A_PATH = 6;
 /** How far the watch may lag behind the last answer. */
 const WATCH_MS_MAX = 30_000;
-const WATCH_LOOK_MS = 100;
+const WATCH_POLL_MS = 100;
 /** Incidents that this load must not cause. Other kinds, for example a slow Redis, are only counted. */
 const NEVER_HAPPENED = ["CORRUPTION", "DURABILITY", "EXTERNAL_CHANGE", "REPLAY", "LOCK_BROKEN"];
 
@@ -33,22 +33,22 @@ export interface Judged {
   openFound: number;
   readonly incidents: Map<string, number>;
   /** The newest revision of each path. */
-  readonly heads: ReadonlyMap<string, Told>;
+  readonly heads: ReadonlyMap<string, Reported>;
 }
 
 export interface Case {
   readonly clients: readonly SafefileClient[];
   readonly volume: string;
   readonly dues: readonly Due[];
-  readonly pictures: readonly Picture[];
+  readonly pictures: readonly SnapshotRecord[];
   readonly watcher: Watcher;
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly retentionMs: number;
 }
 
 /** Compares the final state of the volume with all answers. Throws the first violation. */
-export async function judge({ clients, volume, dues, pictures, watcher, dice, retentionMs }: Case): Promise<Judged> {
-  const heads = new Map<string, Told>();
+export async function judge({ clients, volume, dues, pictures, watcher, rng, retentionMs }: Case): Promise<Judged> {
+  const heads = new Map<string, Reported>();
   const judged: Judged = {
     paths: 0,
     revisions: 0,
@@ -67,13 +67,13 @@ export async function judge({ clients, volume, dues, pictures, watcher, dice, re
       const whole = withRemoved(history, watcher, retentionMs);
       judged.removed += whole.length - history.length;
       compare(due, whole, judged);
-      const told = whole.map(toldBy);
-      for (const picture of pictures) picture.compare(due.path, told);
+      const reported = whole.map(reportedBy);
+      for (const picture of pictures) picture.compare(due.path, reported);
       const newest = history.at(-1);
       if (!newest) continue;
-      heads.set(due.path, toldBy(newest));
-      await readSome(client, history, dice, judged, retentionMs).catch(unreadable(due.path));
-      await isWatched(watcher, toldBy(newest));
+      heads.set(due.path, reportedBy(newest));
+      await readSome(client, history, rng, judged, retentionMs).catch(unreadable(due.path));
+      await isWatched(watcher, reportedBy(newest));
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, work));
@@ -128,7 +128,7 @@ function withRemoved(history: readonly Revision[], watcher: Watcher, retentionMs
   const kept = new Map(history.map((each) => [Number(each.revision), each]));
   const whole = [newest];
   for (let revision = Number(newest.revision) - 1; revision > 0; revision--) {
-    const mayBeGone = whole.length > 1 && hasExpired(toldBy(whole.at(-1) as Revision), retentionMs);
+    const mayBeGone = whole.length > 1 && hasExpired(reportedBy(whole.at(-1) as Revision), retentionMs);
     if (!kept.has(revision) && !mayBeGone) throw Violation.at(path, `revision ${revision} is kept`, "it is not listed");
     const found = kept.get(revision) ?? watcher.revisions.get(path)?.get(revision);
     if (!found) throw new Error(`revision ${revision} of ${path} cannot be judged: it fell into a gap of the watch`);
@@ -143,20 +143,21 @@ function compare({ path, count, sum, head, open }: Due, history: readonly Revisi
   const ids = new Set<string>();
   let token = 0;
   history.forEach((revision, at) => {
-    const told = toldBy(revision);
+    const reported = reportedBy(revision);
     const { labels } = revision;
-    if (told.revision !== at + 1) throw Violation.at(path, `revision ${at + 1} (I4)`, describe(told));
-    if (labels.value !== undefined && Number(labels.value) !== told.revision)
-      throw Violation.at(path, "revision n holds the value n (I3)", `${describe(told)} holds ${labels.value}`);
+    if (reported.revision !== at + 1) throw Violation.at(path, `revision ${at + 1} (I4)`, describe(reported));
+    if (labels.value !== undefined && Number(labels.value) !== reported.revision)
+      throw Violation.at(path, "revision n holds the value n (I3)", `${describe(reported)} holds ${labels.value}`);
     const tokenNow = Number(labels.token ?? 0);
     if (tokenNow < token)
-      throw Violation.at(path, `token ${token} before`, `${describe(told)} under token ${tokenNow}`);
+      throw Violation.at(path, `token ${token} before`, `${describe(reported)} under token ${tokenNow}`);
     token = tokenNow;
     // Captured revisions have no id.
-    if (told.id !== "" && ids.has(told.id)) throw Violation.at(path, `${told.id} is there once (I5)`, describe(told));
-    ids.add(told.id);
-    if (open.includes(told.id)) judged.openFound += 1;
-    else found.add(told);
+    if (reported.id !== "" && ids.has(reported.id))
+      throw Violation.at(path, `${reported.id} is there once (I5)`, describe(reported));
+    ids.add(reported.id);
+    if (open.includes(reported.id)) judged.openFound += 1;
+    else found.add(reported);
   });
   judged.paths += 1;
   judged.revisions += history.length;
@@ -168,44 +169,45 @@ function compare({ path, count, sum, head, open }: Due, history: readonly Revisi
     );
   const newest = history.at(-1);
   if (!head || !newest) return;
-  const told = toldBy(newest);
-  if (told.revision !== head.revision || told.sha256 !== head.sha256)
-    throw Violation.at(path, `revision ${head.revision}, SHA-256 ${head.sha256}`, describe(told));
+  const reported = reportedBy(newest);
+  if (reported.revision !== head.revision || reported.sha256 !== head.sha256)
+    throw Violation.at(path, `revision ${head.revision}, SHA-256 ${head.sha256}`, describe(reported));
 }
 
 async function readSome(
   client: SafefileClient,
   history: readonly Revision[],
-  dice: Dice,
+  rng: Rng,
   judged: Judged,
   retentionMs: number,
 ) {
   const withContent = history.filter(({ sha256 }) => sha256.length > 0);
   const newest = withContent.at(-1);
   if (!newest) return;
-  const some = Array.from({ length: CONTENTS_A_PATH }, () => dice.of(withContent));
+  const some = Array.from({ length: CONTENTS_A_PATH }, () => rng.of(withContent));
   for (const due of new Set([newest, ...some])) {
     const found = await client.readRevision(due.path, due.revision).catch((error: unknown) => {
       // Retention goes on beside the verdict.
-      const mayBeGone = !history.slice(-2).includes(due) && hasExpired(toldBy(due), retentionMs);
+      const mayBeGone = !history.slice(-2).includes(due) && hasExpired(reportedBy(due), retentionMs);
       if (!(mayBeGone && isReason(error, "BACKUP_VERSION"))) throw error;
     });
     if (!found) continue;
     const { bytes } = found;
     piecesIn(due.path, bytes);
-    if (sha256Of(bytes) !== toldBy(due).sha256)
-      throw Violation.at(due.path, describe(toldBy(due)), `SHA-256 ${sha256Of(bytes)}`);
+    if (sha256Of(bytes) !== reportedBy(due).sha256)
+      throw Violation.at(due.path, describe(reportedBy(due)), `SHA-256 ${sha256Of(bytes)}`);
     judged.contents += 1;
   }
 }
 
-async function isWatched(watcher: Watcher, head: Told): Promise<void> {
+async function isWatched(watcher: Watcher, head: Reported): Promise<void> {
   const untilMs = performance.now() + WATCH_MS_MAX;
   for (;;) {
-    const told = watcher.newestOf(head.path);
-    if (told === head.revision || (told === undefined && watcher.gaps > 0)) return;
-    if (performance.now() > untilMs) throw Violation.at(head.path, describe(head), `the watch told of ${told} last`);
-    await Promise.race([watcher.failed, new Promise((resolve) => setTimeout(resolve, WATCH_LOOK_MS))]);
+    const reported = watcher.newestOf(head.path);
+    if (reported === head.revision || (reported === undefined && watcher.gaps > 0)) return;
+    if (performance.now() > untilMs)
+      throw Violation.at(head.path, describe(head), `the watch told of ${reported} last`);
+    await Promise.race([watcher.failed, new Promise((resolve) => setTimeout(resolve, WATCH_POLL_MS))]);
   }
 }
 
@@ -216,7 +218,7 @@ async function isWatched(watcher: Watcher, head: Told): Promise<void> {
 export async function compareLive(
   clients: readonly SafefileClient[],
   volume: string,
-  heads: ReadonlyMap<string, Told>,
+  heads: ReadonlyMap<string, Reported>,
 ): Promise<number> {
   const due = new Map([...heads].filter(([, { sha256 }]) => sha256 !== ""));
   const onDisk = await snapshotTree(volume, { ignore: [".safefile"] });
@@ -231,14 +233,15 @@ export async function compareLive(
     const missing = new Map(due);
     for await (const { path, type, revision, sha256 } of client.list("", { recursive: true })) {
       if (sha256.length === 0) {
-        if (due.has(path)) throw Violation.at(path, describe(due.get(path) as Told), `of type ${type}, of no revision`);
+        if (due.has(path))
+          throw Violation.at(path, describe(due.get(path) as Reported), `of type ${type}, of no revision`);
         continue;
       }
       const head = due.get(path);
       missing.delete(path);
-      const told = `listed as revision ${revision}, SHA-256 ${Buffer.from(sha256).toString("hex")}`;
+      const reported = `listed as revision ${revision}, SHA-256 ${Buffer.from(sha256).toString("hex")}`;
       if (!head || Number(revision) !== head.revision || Buffer.from(sha256).toString("hex") !== head.sha256)
-        throw Violation.at(path, head ? describe(head) : "nothing", told);
+        throw Violation.at(path, head ? describe(head) : "nothing", reported);
     }
     for (const [path, head] of missing) throw Violation.at(path, describe(head), "nothing listed");
   }

@@ -1,5 +1,5 @@
 import { isReason, type Revision, SafefileClient } from "@safefile/client";
-import { describe, toldBy } from "./told.js";
+import { describe, reportedBy } from "./reported.js";
 import { Violation } from "./violation.js";
 
 /** The watch must outlive every replica but one, so the client retries as often as necessary. */
@@ -70,14 +70,14 @@ export class Watcher {
         for (const path of this.revisions.keys()) await this.fill(path);
       }
       if (event.case !== "change" || !event.value.revision) continue;
-      const told = toldBy(event.value.revision);
-      const before = this.newest.get(told.path) ?? (this.gaps > 0 ? told.revision - 1 : 0);
-      if (told.revision > before + 1)
-        throw Violation.at(told.path, `revisions after ${before} are told in order`, describe(told));
-      if (told.revision <= before) this.repeats += 1;
+      const reported = reportedBy(event.value.revision);
+      const before = this.newest.get(reported.path) ?? (this.gaps > 0 ? reported.revision - 1 : 0);
+      if (reported.revision > before + 1)
+        throw Violation.at(reported.path, `revisions after ${before} are told in order`, describe(reported));
+      if (reported.revision <= before) this.repeats += 1;
       this.changes += 1;
-      this.newest.set(told.path, Math.max(before, told.revision));
-      if (this.keepsRevisions && this.gaps > 0 && !this.revisions.has(told.path)) await this.fill(told.path);
+      this.newest.set(reported.path, Math.max(before, reported.revision));
+      if (this.keepsRevisions && this.gaps > 0 && !this.revisions.has(reported.path)) await this.fill(reported.path);
       this.keep(event.value.revision);
     }
     throw new Error("the watch ended");

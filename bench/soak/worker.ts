@@ -3,15 +3,15 @@
  * reports what it knows about every path.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Dice } from "../../test/locks/leases/dice.js";
+import { Rng } from "../../test/locks/leases/rng.js";
+import { AnswerLog } from "./answer-log.js";
 import { Auditor } from "./auditor.js";
-import { Book } from "./book.js";
 import { Caller } from "./caller.js";
 import type { Fold } from "./fold.js";
 import { Meter, type Reading } from "./meter.js";
 import { OwnPaths } from "./own-paths.js";
 import { Owner } from "./owner.js";
-import { type SharedPaths, Sharer } from "./sharer.js";
+import { type SharedPaths, SharedWriter } from "./shared-writer.js";
 import { Violation } from "./violation.js";
 
 export interface Order {
@@ -70,14 +70,14 @@ const known = (): Known => [
   ...[...shared.values()].map(({ path, seen }) => [path, seen] as const),
 ];
 
-async function work(name: string, order: Order, meter: Meter, book: Book, stop: AbortSignal) {
-  const dice = new Dice(order.seed + 7_919 * Number(name.slice(1)));
-  const caller = new Caller(order.addresses, dice, meter);
-  const own = new OwnPaths(name, caller, dice);
+async function work(name: string, order: Order, meter: Meter, book: AnswerLog, stop: AbortSignal) {
+  const rng = new Rng(order.seed + 7_919 * Number(name.slice(1)));
+  const caller = new Caller(order.addresses, rng, meter);
+  const own = new OwnPaths(name, caller, rng);
   owned.push(own);
-  const owner = new Owner(name, own, caller, dice, meter, book);
-  const auditor = new Auditor(own, caller, dice, meter, order.retentionMs);
-  const sharer = new Sharer(name, shared, caller, dice, meter, book);
+  const owner = new Owner(name, own, caller, rng, meter, book);
+  const auditor = new Auditor(own, caller, rng, meter, order.retentionMs);
+  const sharer = new SharedWriter(name, shared, caller, rng, meter, book);
   // An upload has some hundred times the size of a file, and an append writes the whole log again, so both are rare.
   const mix: Mix = [
     [240, () => owner.write()],
@@ -96,16 +96,16 @@ async function work(name: string, order: Order, meter: Meter, book: Book, stop: 
     [60, () => auditor.past()],
   ];
   while (!stop.aborted) {
-    await drawn(mix, dice)();
-    await sleep(dice.below(Math.max(PAUSE_MS_MAX, 2 * order.callMs)));
+    await drawn(mix, rng)();
+    await sleep(rng.below(Math.max(PAUSE_MS_MAX, 2 * order.callMs)));
   }
   await own.settle();
   caller.close();
   return own.accounts;
 }
 
-function drawn(mix: Mix, dice: Dice): () => Promise<void> {
-  let left = dice.below(mix.reduce((sum, [share]) => sum + share, 0));
+function drawn(mix: Mix, rng: Rng): () => Promise<void> {
+  let left = rng.below(mix.reduce((sum, [share]) => sum + share, 0));
   for (const [share, call] of mix) {
     if (left < share) return call;
     left -= share;
@@ -115,7 +115,7 @@ function drawn(mix: Mix, dice: Dice): () => Promise<void> {
 
 async function run(order: Order, stop: AbortSignal): Promise<Due[]> {
   const meter = new Meter();
-  const book = new Book(order.books, order.name);
+  const book = new AnswerLog(order.books, order.name);
   let at = 0;
   const tell = () => say({ reading: meter.take(), at: at++ });
   const timer = setInterval(() => {

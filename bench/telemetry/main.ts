@@ -36,7 +36,8 @@ async function contender(env: Record<string, string>) {
   const rates: number[] = [];
   const costsUs: number[] = [];
   const round = async (): Promise<void> => {
-    const [beforeUs, startMs] = [processorUs(replica.pid), performance.now()];
+    const beforeUs = processorUs(replica.pid);
+    const startMs = performance.now();
     const { perSecond } = await worker.run({ ...LOAD, ms: ROUND_MS });
     rates.push(perSecond);
     costsUs.push((processorUs(replica.pid) - beforeUs) / ((perSecond * (performance.now() - startMs)) / 1000));

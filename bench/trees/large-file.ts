@@ -11,8 +11,10 @@ export async function largeRounds(
   { served, restic, scratch }: Site,
   count: number,
 ): Promise<{ rounds: Round[]; storedBytes: number; peerStoredBytes: number }> {
-  const [directory, repository] = [path.join(served.volume, "large"), path.join(scratch, "large-repository")];
-  const [file, got] = [path.join(directory, "file"), path.join(scratch, "large-file")];
+  const directory = path.join(served.volume, "large");
+  const repository = path.join(scratch, "large-repository");
+  const file = path.join(directory, "file");
+  const got = path.join(scratch, "large-file");
   await mkdir(directory);
   await run({ command: ["sh", "-c", `head -c ${LARGE_BYTES} /dev/urandom >"$0"`, file] });
   await served.run("snapshot", "create", "large", "large-0");

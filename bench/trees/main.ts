@@ -45,7 +45,9 @@ async function startSite(cleanup: Cleanup): Promise<Site> {
   const local = await mkdtemp(path.join(env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-bench-"));
   cleanup.defer(() => rm(local, { recursive: true, force: true }));
   const [base] = IS_NETWORK ? await newDirectory((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume) : [local];
-  const [volume, scratch, dir] = [path.join(base, "volume"), path.join(base, "scratch"), path.join(local, "redis")];
+  const volume = path.join(base, "volume");
+  const scratch = path.join(base, "scratch");
+  const dir = path.join(local, "redis");
   for (const each of [volume, scratch, dir]) await mkdir(each);
   const redis = await startRedis({ cleanup, appendonly: true, dir });
   const served = new Served(volume, await startReplica({ cleanup, volume, redis: [redis.url] }));

@@ -36,7 +36,8 @@ export class TreeRound implements Round, AsyncDisposable {
   async commands(): Promise<void> {
     const { name, source } = this;
     const { served, wanted } = this.site;
-    const [top, snapshot] = [`${name}/tree`, ["--snapshot", name]];
+    const top = `${name}/tree`;
+    const snapshot = ["--snapshot", name];
     await this.store();
     if (this.wants("restore", "to", "get", "export") && !wanted.has("snapshot"))
       await served.run("snapshot", "create", top, name);
@@ -91,7 +92,8 @@ export class TreeRound implements Round, AsyncDisposable {
     if (restic && peers.has("restore"))
       peerSeconds.restore = (await restic.restore(repository, this.local("restored"))).seconds;
     if (peers.has("link")) {
-      const [first, second] = [this.local("release-1"), this.local("release-2")];
+      const first = this.local("release-1");
+      const second = this.local("release-2");
       await run({ command: ["cp", "-a", source, first] });
       await appendFile(this.file, "\n");
       await served.settle();
@@ -107,7 +109,8 @@ export class TreeRound implements Round, AsyncDisposable {
   }
 
   private async export(top: string): Promise<void> {
-    const [archive, unpacked] = [this.local("tree.tar"), this.local("unpacked")];
+    const archive = this.local("tree.tar");
+    const unpacked = this.local("unpacked");
     await this.time("export", undefined, "export", "--snapshot", this.name, "-o", archive, top);
     await mkdir(unpacked);
     await run({ command: ["tar", "-xf", archive, "-C", unpacked] });

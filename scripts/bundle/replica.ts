@@ -14,7 +14,7 @@ const ENTRIES = [
   "volume/kernel.js",
   "volume/scan/worker.js",
   "volume/fill/worker.js",
-  "storage/protocol/lane/on-thread.js",
+  "storage/protocol/fast-path/on-thread.js",
   "history/packs/worker.js",
   "read/diff/worker.js",
   "write/content-rules/parser/main.js",
@@ -24,7 +24,7 @@ const ENTRIES = [
  * `node --import` loads these before the bundle, for telemetry and for tests. They and all that they import stay outside
  * it, so that both sides see one instance.
  */
-export const PRELOADED = ["monitoring/telemetry/register.js", "storage/protocol/lane/counts.js"];
+export const PRELOADED = ["monitoring/telemetry/register.js", "storage/protocol/fast-path/counts.js"];
 
 const EXTERNAL = [
   // These load native code or WebAssembly from their own folders.

@@ -1,7 +1,7 @@
 /** Makes docs/internals/background.md from the tables of the scheduler and of the memory. */
-import { SCARCE_PLACES, type ScarcePlace } from "../../services/access/scarce-places.js";
+import { QUOTAS, type Quota } from "../../services/access/quotas.js";
 import { BACKGROUND, CACHES, CALLS, type CacheKind, PROCESS, type WorkKind } from "../../services/memory/consumers.js";
-import { type Row, TASKS, WAITS } from "../../services/scheduler/table.js";
+import { TASKS, type TaskRow, WAITS } from "../../services/scheduler/table.js";
 import type { Page } from "./page.js";
 
 const INTRODUCTION = `# Background work and memory
@@ -54,7 +54,7 @@ is sorting, the batches of tree jobs before their transactions, verification, an
 
 const SHARES = `## Shares of scarce places
 
-A replica has only so much of the things below (\`services/access/scarce-places.ts\`). A call takes one only after its caller's rights were checked, and an identity's share is half of the limit.
+A replica has only so much of the things below (\`services/access/quotas.ts\`). A call takes one only after its caller's rights were checked, and an identity's share is half of the limit.
 It never gets more of a *strict* place. Of a *lent* one it may use all that is free; at the limit, a reserve of an eighth serves only those who stay within their share.
 Callers without a name have no strict share, and two identities together can fill a place. \`callsMax\` is the sum of \`operationsMax\`, \`readsMax\` and \`watchersMax\`.
 
@@ -83,13 +83,13 @@ function cacheRow({ what, unit, unitBytes, limit, idleMs }: CacheKind): string[]
   return [what, most, Number.isFinite(idleMs) ? timeOf(idleMs) : "never"];
 }
 
-const placeRow = ({ what, limit, share, isOnVolume }: ScarcePlace): string[] => [
+const quotaRow = ({ what, limit, share, isOnVolume }: Quota): string[] => [
   what,
   `${typeof limit === "string" ? `\`${limit}\`` : limit.toLocaleString("en-US")}${isOnVolume ? " on the volume" : ""}`,
   share,
 ];
 
-function doingOf({ does, isSingle, isDuty, calls }: Row): string {
+function doingOf({ does, isSingle, isDuty, calls }: TaskRow): string {
   const notes = [isDuty && "on duty", isSingle && "one at a time", calls?.join(", ")].filter(Boolean);
   return notes.length > 0 ? `${does} (${notes.join("; ")})` : does;
 }
@@ -124,7 +124,7 @@ export function backgroundPage(): Page {
     tableOf(["background work", "draws", "at the limit it"], Object.values(BACKGROUND).map(workRow)),
     tableOf(["cache", "its own limit", "an unused entry goes after"], Object.values(CACHES).map(cacheRow)),
     SHARES,
-    tableOf(["what is counted", "limit", "share"], Object.values(SCARCE_PLACES).map(placeRow)),
+    tableOf(["what is counted", "limit", "share"], Object.values(QUOTAS).map(quotaRow)),
   ];
   return { path: "docs/internals/background.md", text: parts.join("\n\n") };
 }

@@ -16,7 +16,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   // The upgrades. The files of this folder that serve an old volume lie further down, each just below its users.
   ["history/purge", "old-formats"],
   ["history/compaction"],
-  ["history/loans", "history/snapshots"],
+  ["history/deltas", "history/snapshots"],
   ["history/retention", "history/coordination"],
   ["history/writers", "history/claims", "old-formats/old-batons.ts"],
   ["history/dependencies.ts"],

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const SLOTS = Math.min(4, availableParallelism());
 /** Files that wait may all wake at once. More of them would then upset each other's timing. */
 const SLOTS_MAX = 2 * SLOTS;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** How much of one processor must have been idle for another file to start. */
 const IDLE_MIN = 0.4;
 
@@ -15,15 +15,15 @@ const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle,
 export async function inSlots<T>(items: readonly T[], work: (item: T) => Promise<void>): Promise<void> {
   const running = new Set<Promise<void>>();
   let look = { atMs: performance.now(), idleMs: idleMs() };
-  const hasRoom = (): boolean => {
+  const hasSpace = (): boolean => {
     if (running.size < SLOTS) return true;
-    if (performance.now() - look.atMs < LOOK_MS) return false;
+    if (performance.now() - look.atMs < POLL_MS) return false;
     const before = look;
     look = { atMs: performance.now(), idleMs: idleMs() };
     return running.size < SLOTS_MAX && look.idleMs - before.idleMs > IDLE_MIN * (look.atMs - before.atMs);
   };
   for (const item of items) {
-    while (!hasRoom()) await Promise.race([...running, sleep(LOOK_MS / 4)]);
+    while (!hasSpace()) await Promise.race([...running, sleep(POLL_MS / 4)]);
     const one: Promise<void> = work(item).finally(() => running.delete(one));
     running.add(one);
   }

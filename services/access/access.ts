@@ -29,7 +29,7 @@ export interface Access {
   /** Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
   /** Tries again to read keys that could not be read. */
-  lookAtIssuers(): Promise<void>;
+  checkIssuers(): Promise<void>;
 }
 
 /** Reads the files that say who can connect and who calls. Throws NamedFileError. */
@@ -56,6 +56,6 @@ export async function openAccess(
   const authorities = tls?.value.ca && new ClientAuthorities(tls.value.ca);
   if (tls && authorities) tls.renewed.subscribe(({ ca }) => ca && authorities.replace(ca));
   const callers = isNaming ? new Callers(front, () => identities?.value, authorities) : undefined;
-  const lookAtIssuers = () => servers.look(identities?.value.keyUrls ?? []);
-  return { tls, callers, policies: await openPolicies(settings, files), lookAtIssuers };
+  const checkIssuers = () => servers.poll(identities?.value.keyUrls ?? []);
+  return { tls, callers, policies: await openPolicies(settings, files), checkIssuers };
 }

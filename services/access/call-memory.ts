@@ -3,18 +3,18 @@ import { LimitExceededError, OverloadedError } from "../errors/index.js";
 import { memory } from "../memory/budget.js";
 import { CALLS } from "../memory/consumers.js";
 import { retry } from "../model/waiting.js";
-import { type Holding, type Permit, Shares } from "./shares.js";
+import { type Permit, type QuotaGrant, Shares } from "./shares.js";
 
 const WAIT = { msMax: 30_000, pauseMs: 100 };
 
-let place: Shares<"memory"> | undefined;
+let quota: Shares<"memory"> | undefined;
 
 /** Throws LIMIT_EXCEEDED, also from `resize`. Its status tells whether the call would fit alone. */
-export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): Holding {
+export function drawFor(permit: Permit, name: keyof typeof CALLS, units = 0): QuotaGrant {
   const callKibMax = Math.floor(memory.callBytesMax / 1024);
-  if (place?.limit !== callKibMax) place = new Shares("memory", { callKibMax });
+  if (quota?.limit !== callKibMax) quota = new Shares("memory", { callKibMax });
   const { what, unitBytes } = CALLS[name];
-  const held = place.take(permit, 0);
+  const held = quota.take(permit, 0);
   const drawn = memory.draw(name, 0);
   const resize = (wanted: number): void => {
     const kib = Math.ceil((wanted * unitBytes) / 1024);
@@ -37,7 +37,7 @@ export const awaitMemory = (
   name: keyof typeof CALLS,
   units: number,
   signal?: AbortSignal,
-): Promise<Holding> =>
+): Promise<QuotaGrant> =>
   retry(
     { ...WAIT, signal },
     (error) => error instanceof OverloadedError,

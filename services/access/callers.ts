@@ -67,7 +67,7 @@ export class Callers {
     if (!certificate) throw missing();
     // The connection may be older than the end of its certificate.
     if (Date.parse(certificate.valid_to) <= Date.now()) throw distrusted("CERT_HAS_EXPIRED");
-    if (this.authorities?.stillVouch(certificate.raw, connection.acceptedMs) === false) {
+    if (this.authorities?.stillTrust(certificate.raw, connection.acceptedMs) === false) {
       // The handshake of the next connection decides.
       connection.close();
       throw new CredentialsEndedError();

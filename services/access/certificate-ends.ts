@@ -26,18 +26,18 @@ export class CertificateEnds {
     });
   }
 
-  look(): void {
+  poll(): void {
     for (const { setting, certificate, remainingMs } of this.all) {
       const { validFromDate, validToDate } = certificate;
       const problem = problemOfTime(certificate);
       const isSoon =
         !problem && remainingMs < Math.min(WARNING_MS, (endMsOf(certificate) - validFromDate.getTime()) / 10);
-      const tell = (what: string, problemNow: string | false | undefined): void => {
+      const notify = (what: string, problemNow: string | false | undefined): void => {
         if (problemNow) this.report.failed(what, `The certificate in ${setting} ${problemNow}. Replace the file.`);
         else this.report.works(what);
       };
-      tell(`end of ${setting}`, isSoon && `expires at ${validToDate.toISOString()}`);
-      tell(setting, problem && `${problem}, so connections that need it fail`);
+      notify(`end of ${setting}`, isSoon && `expires at ${validToDate.toISOString()}`);
+      notify(setting, problem && `${problem}, so connections that need it fail`);
     }
   }
 }

@@ -18,7 +18,8 @@ const HOST = /^(?:[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?\.)*[a-z0-9_](?:[a-z0-9
 export function callerOfCertificate({ subject, subjectaltname = "" }: Certificate): Caller {
   const names = altNamesIn(subjectaltname);
   const valuesOf = (type: string): string[] => names.filter((name) => name.type === type).map(({ value }) => value);
-  const [uris, hosts] = [valuesOf("URI"), valuesOf("DNS")];
+  const uris = valuesOf("URI");
+  const hosts = valuesOf("DNS");
   if (uris.length > 1) throw refused(`holds ${uris.length} URIs, so it is not clear whose it is`);
   if (uris[0] !== undefined) {
     const caller = callerOfSpiffeId(uris[0]);

@@ -23,7 +23,7 @@ export class ClientAuthorities {
    * Whether the verdict of TLS on a connection still holds. Node does not show the intermediate certificates that a client
    * has sent, so after a removal only a certificate that a present authority has signed itself is certain.
    */
-  stillVouch(certificate: Buffer, acceptedMs: number): boolean {
+  stillTrust(certificate: Buffer, acceptedMs: number): boolean {
     if (acceptedMs > this.removalMs) return true;
     const signed = ({ publicKey }: X509Certificate): boolean => new X509Certificate(certificate).verify(publicKey);
     const verdict = this.verdicts.get(certificate) ?? this.present.some(signed);

@@ -51,7 +51,7 @@ export class KeyServers {
   }
 
   /** Tries failing servers again, so that their incidents end without a call. Forgets those that are not `inUse`. */
-  async look(inUse: readonly string[]): Promise<void> {
+  async poll(inUse: readonly string[]): Promise<void> {
     for (const [url, server] of this.known) {
       if (inUse.includes(url)) await server.retry();
       else if (this.known.delete(url)) server.forget();

@@ -25,9 +25,9 @@ export async function openPolicies(settings: PolicySettings, files: NamedFiles):
 }
 
 async function rulesOf(file: string, bytes: Buffer, volume: string): Promise<Rules> {
-  const { PolicyError, readRules } = await import("./policy-rules.js");
+  const { PolicyError, readPolicyRules } = await import("./policy-rules.js");
   try {
-    return readRules(bytes.toString(), volume);
+    return readPolicyRules(bytes.toString(), volume);
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
     throw new NamedFileError("policyFile", `${file}: ${error.problems.join("; ")}`, error);

@@ -34,7 +34,7 @@ export class PolicyError extends Error {
  * Reads the rules of a policy file. Throws PolicyError for whatever Cedar warns of, and for names that nothing can have:
  * a rule about them would never apply, and a `forbid` would be void without anybody noticing.
  */
-export function readRules(text: string, volume: string): Rules {
+export function readPolicyRules(text: string, volume: string): Rules {
   const texts = textsOf(text);
   const problems = problemsOf(texts);
   const entities: Entity[] = [];
@@ -66,7 +66,7 @@ export function readRules(text: string, volume: string): Rules {
 function textsOf(text: string): Record<string, string> {
   const parts = policySetTextToParts(text);
   if (parts.type === "failure")
-    throw new PolicyError(parts.errors.map((error) => `${lineOf(text, error)}${told(error)}`));
+    throw new PolicyError(parts.errors.map((error) => `${lineOf(text, error)}${messageOf(error)}`));
   const [template] = parts.policy_templates;
   if (template !== undefined)
     throw new PolicyError([`line ${lineAt(text, text.indexOf(template))}: is a template, which nothing would fill in`]);
@@ -77,12 +77,12 @@ function textsOf(text: string): Record<string, string> {
   for (const rule of parts.policies) {
     const start = text.indexOf(rule, ends.get(rule));
     ends.set(rule, start + rule.length);
-    const place = `line ${lineAt(text, start)}`;
-    const id = jsonOf(place, rule).annotations?.id;
-    if (id !== undefined && !/^[^\p{C}]+$/u.test(id ?? "")) throw new PolicyError([`${place}: @id needs a name`]);
-    let name = id ?? place;
-    for (let at = 2; id === undefined && name in texts; at++) name = `${place}, rule ${at}`;
-    if (name in texts) throw new PolicyError([`${place}: another rule is called ${name}, too`]);
+    const location = `line ${lineAt(text, start)}`;
+    const id = jsonOf(location, rule).annotations?.id;
+    if (id !== undefined && !/^[^\p{C}]+$/u.test(id ?? "")) throw new PolicyError([`${location}: @id needs a name`]);
+    let name = id ?? location;
+    for (let at = 2; id === undefined && name in texts; at++) name = `${location}, rule ${at}`;
+    if (name in texts) throw new PolicyError([`${location}: another rule is called ${name}, too`]);
     texts[name] = rule;
   }
   return texts;
@@ -90,7 +90,7 @@ function textsOf(text: string): Record<string, string> {
 
 function jsonOf(name: string, rule: string): PolicyJson {
   const answer = policyToJson(rule);
-  if (answer.type === "failure") throw new PolicyError(answer.errors.map((error) => `${name}: ${told(error)}`));
+  if (answer.type === "failure") throw new PolicyError(answer.errors.map((error) => `${name}: ${messageOf(error)}`));
   return answer.json;
 }
 
@@ -100,22 +100,22 @@ function problemsOf(texts: Readonly<Record<string, string>>): string[] {
   // `problemOfEntity` looks at the names. Invisible characters stay.
   const plain = Object.entries(texts).map(([name, rule]) => [name, rule.replace(/[^\p{ASCII}\p{C}]/gu, "x")]);
   const answer = validate({ schema: SCHEMA, policies: { staticPolicies: Object.fromEntries(plain) } });
-  if (answer.type === "failure") return answer.errors.map(told);
+  if (answer.type === "failure") return answer.errors.map(messageOf);
   const { validationErrors, validationWarnings, otherWarnings } = answer;
   const wrong = new Set(validationErrors.map(({ policyId }) => policyId));
   // A mistake also makes a rule impossible, which would only be repeated here.
   const further = validationWarnings.filter(({ policyId }) => !wrong.has(policyId));
-  const toldOf = ({ policyId, error }: ValidationError) =>
-    `${policyId}: ${told(error).replace(`for policy \`${policyId}\`, `, "")}`;
-  return [...[...validationErrors, ...further].map(toldOf), ...otherWarnings.map(told)];
+  const problemOf = ({ policyId, error }: ValidationError) =>
+    `${policyId}: ${messageOf(error).replace(`for policy \`${policyId}\`, `, "")}`;
+  return [...[...validationErrors, ...further].map(problemOf), ...otherWarnings.map(messageOf)];
 }
 
-const told = ({ message, help }: DetailedError): string => (help ? `${message} (${help})` : message);
+const messageOf = ({ message, help }: DetailedError): string => (help ? `${message} (${help})` : message);
 
 /** Cedar counts bytes. */
 function lineOf(text: string, { sourceLocations = [] }: DetailedError): string {
-  const [place] = sourceLocations;
-  return place ? `line ${lineAt(Buffer.from(text).subarray(0, place.start).toString())}: ` : "";
+  const [location] = sourceLocations;
+  return location ? `line ${lineAt(Buffer.from(text).subarray(0, location.start).toString())}: ` : "";
 }
 
 const lineAt = (text: string, end = text.length): number => text.slice(0, Math.max(0, end)).split("\n").length;

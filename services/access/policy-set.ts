@@ -4,7 +4,7 @@ import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../mode
 import { shownOf } from "../model/release.js";
 import { comparable, hasEscapes } from "../model/spelling.js";
 import { type Caller, isDoubtful, mayStandFor } from "./caller.js";
-import { type Rules, readRules } from "./policy-rules.js";
+import { type Rules, readPolicyRules } from "./policy-rules.js";
 import { type Action, ANONYMOUS, ANYBODY, typeOf } from "./policy-schema.js";
 
 export interface Decision {
@@ -53,7 +53,7 @@ export class Policies {
 
   /** Throws PolicyError when the rules cannot be used. */
   static of(text: string, volume: string): Policies {
-    return new Policies(readRules(text, volume));
+    return new Policies(readPolicyRules(text, volume));
   }
 
   /** Decides by other rules from here on. */
@@ -90,7 +90,7 @@ export class Policies {
 
   /** Whether `caller` may do `action` to `path`, or to the volume when that is "". */
   decide(caller: Caller, action: Action, path: string, labels: Labels = {}): Decision {
-    const decision = this.at(caller, action, this.placeOf(path), labels);
+    const decision = this.at(caller, action, this.resourceOf(path), labels);
     const others = [...this.formsAbove(path, true), ...this.deployed(path, "path")];
     return this.unlessExcepted(decision, caller, action, others, labels);
   }
@@ -105,9 +105,9 @@ export class Policies {
   /** Whether `caller` may do `action` to all that is at and below `path`, or ever will be. */
   decideTree(caller: Caller, action: Action, path: string, labels: Labels = {}): Decision {
     let decision = this.decide(caller, action, path, labels);
-    for (const place of this.placesBelow(path)) {
+    for (const resource of this.resourcesBelow(path)) {
       if (!decision.isAllowed) return decision;
-      decision = this.at(caller, action, place, labels);
+      decision = this.at(caller, action, resource, labels);
     }
     const others = [...this.formsAbove(path, false), ...this.formsBelow(path), ...this.deployed(path, "tree")];
     return this.unlessExcepted(decision, caller, action, others, labels);
@@ -116,8 +116,8 @@ export class Policies {
   /** Whether there can be anything at or below `path` to which `caller` may do `action`. */
   mayAnywhereIn(caller: Caller, action: Action, path: string): boolean {
     if (this.decide(caller, action, path).isAllowed) return true;
-    for (const place of this.placesBelow(path)) {
-      const decision = this.at(caller, action, place, {});
+    for (const resource of this.resourcesBelow(path)) {
+      const decision = this.at(caller, action, resource, {});
       if (this.unlessExcepted(decision, caller, action, this.formsAbove(path, false), {}).isAllowed) return true;
     }
     return false;
@@ -136,10 +136,10 @@ export class Policies {
     labels: Labels,
   ): Decision {
     if (!decision.isAllowed) return decision;
-    for (const place of others) {
-      const other = this.at(caller, action, place, labels);
+    for (const resource of others) {
+      const other = this.at(caller, action, resource, labels);
       if (other.isAllowed) continue;
-      const around = this.below(parentOf(place.named as FilePath));
+      const around = this.below(parentOf(resource.named as FilePath));
       if (other.rules.length > 0 || this.at(caller, action, around, labels).isAllowed) return other;
     }
     return decision;
@@ -150,10 +150,10 @@ export class Policies {
     const { path: shown, from } = shownOf(path) ?? {};
     if (shown === undefined) return [];
     // The deployed path itself is the link, which no release is.
-    const itself = from === "entry" ? [this.placeOf(shown), ...this.formsAbove(shown, true)] : [];
+    const itself = from === "entry" ? [this.resourceOf(shown), ...this.formsAbove(shown, true)] : [];
     if (extent === "path") return itself;
     if (extent === "below") return from === "releases" ? [] : [this.below(shown), ...this.formsAbove(shown, false)];
-    return [...itself, ...this.placesBelow(shown), ...this.formsAbove(shown, false), ...this.formsBelow(shown)];
+    return [...itself, ...this.resourcesBelow(shown), ...this.formsAbove(shown, false), ...this.formsBelow(shown)];
   }
 
   /** The places that rules name in another normal form than `path` has, and in which `path` or what is below it would lie. */
@@ -177,7 +177,7 @@ export class Policies {
       .flatMap((named) => [true, false].map((isItself) => ({ named, isItself })));
   }
 
-  private placeOf(path: string): Resource {
+  private resourceOf(path: string): Resource {
     return path === "" || this.rules.paths.has(path) ? { named: path, isItself: true } : this.below(path);
   }
 
@@ -188,7 +188,7 @@ export class Policies {
     return { named, isItself: false };
   }
 
-  private *placesBelow(path: string): Generator<Resource> {
+  private *resourcesBelow(path: string): Generator<Resource> {
     yield this.below(path);
     for (const named of this.rules.paths) {
       if (path !== "" && !isBelow(named, path)) continue;
@@ -197,14 +197,14 @@ export class Policies {
     }
   }
 
-  private at(caller: Caller, action: Action, place: Resource, labels: Labels): Decision {
+  private at(caller: Caller, action: Action, resource: Resource, labels: Labels): Decision {
     const names = this.namesOf(caller);
     const said = this.rules.readLabels ? Object.entries(labels).sort() : [];
-    const text = JSON.stringify([action, place.named, place.isItself, names, said]);
+    const text = JSON.stringify([action, resource.named, resource.isItself, names, said]);
     const key = text.length <= KEY_LENGTH_MAX ? text : hash("sha256", text);
     const known = this.kept.get(key);
     if (known) return known;
-    const decision = this.askInDoubt(names, action, place, this.rules.readLabels ? labels : {});
+    const decision = this.askInDoubt(names, action, resource, this.rules.readLabels ? labels : {});
     if (this.kept.size >= KEPT_MAX) this.kept.clear();
     this.kept.set(key, decision);
     return decision;
@@ -225,16 +225,16 @@ export class Policies {
   private askInDoubt(
     [identity, ...groups]: readonly [identity: string, ...groups: string[]],
     action: Action,
-    place: Resource,
+    resource: Resource,
     labels: Labels,
   ): Decision {
     const certain = groups.filter((group) => !isDoubtful(group));
     const doubtful = groups.filter(isDoubtful);
-    const decision = this.ask([identity, ...certain], action, place, labels);
+    const decision = this.ask([identity, ...certain], action, resource, labels);
     if (!decision.isAllowed || doubtful.length === 0) return decision;
     const possible = [...this.rules.groups].filter((group) => doubtful.some((each) => mayStandFor(each, group)));
     for (const more of [...possible.map((group) => [group]), possible]) {
-      const other = this.ask([identity, ...certain, ...more], action, place, labels);
+      const other = this.ask([identity, ...certain, ...more], action, resource, labels);
       if (!other.isAllowed) return other;
     }
     return decision;

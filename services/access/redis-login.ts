@@ -1,11 +1,11 @@
 import { NamedFileError, type NamedFiles, type Reloaded } from "../config/named-files.js";
 import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
 import type { RedisSettings } from "../config/redis.js";
-import type { Credentials } from "../errors/index.js";
+import type { RedisCredentials } from "../errors/index.js";
 
 /** What a replica shows to Redis servers, and whom it trusts there. Missing fields are those of the URLs. */
-export interface RedisLogin extends Credentials {
-  readonly sentinel?: Credentials;
+export interface RedisLogin extends RedisCredentials {
+  readonly sentinel?: RedisCredentials;
   readonly ca?: Buffer | undefined;
   readonly pair?: KeyPair | undefined;
 }

@@ -20,20 +20,20 @@ export interface Need {
  * - `place`: a position in a list or stream. A caller that uses it sees only what it may read itself.
  * - `filter`: narrows the answer, of which each entry is decided by itself.
  */
-export type Use = "own" | "place" | "filter";
+export type FieldUse = "own" | "place" | "filter";
 
 /** What one RPC needs, from a request, or from each message of a stream. */
-export interface Row<Request = never> {
+export interface RpcRow<Request = never> {
   readonly needs: (request: Request) => readonly Need[];
   /** Fields by their names in the protos. */
-  readonly uses: Readonly<Record<string, Use>>;
+  readonly uses: Readonly<Record<string, FieldUse>>;
   /** Set if all messages of the stream make one change, whose labels the first has. `needs` has only the first of these. */
   readonly series?: (request: Request) => Iterable<Need>;
 }
 
 /** A request has at most 1,000 operations or targets, with three needs each. `needs` reads no further than one more. */
-export const ENTRIES_MAX = 1_000;
-export const NEEDS_MAX = 3 * ENTRIES_MAX;
+export const REQUEST_ENTRIES_MAX = 1_000;
+export const NEEDS_MAX = 3 * REQUEST_ENTRIES_MAX;
 
 type At = { readonly path: string };
 type Between = At & { readonly targetPath: string };
@@ -45,7 +45,7 @@ const need = (action: Action, path: string, field = "path", extent: Need["extent
   extent,
 });
 
-const row = <Request>(needs: Row<Request>["needs"], uses: Row["uses"] = {}): Row<Request> => ({ needs, uses });
+const row = <Request>(needs: RpcRow<Request>["needs"], uses: RpcRow["uses"] = {}): RpcRow<Request> => ({ needs, uses });
 const at =
   (...actions: Action[]) =>
   ({ path }: At): Need[] =>

@@ -6,7 +6,7 @@ const CALLERS_MAX = 10_000;
 /** So many calls of one caller begin together, so that a few parallel calls never wait. */
 const TOGETHER = 4;
 /** Turns come at this multiple of the rate. A full bucket is then served in half a second, which bounds the wait. */
-const HASTE = 2;
+const RATE_FACTOR = 2;
 /** A caller counts as present for this long after a call. */
 const PRESENT_MS = 1_000;
 
@@ -32,7 +32,7 @@ export class Turns {
     if (key !== this.latest.key) this.otherMs = this.latest.atMs;
     this.latest = { key, atMs: nowMs };
     if (nowMs - this.otherMs > PRESENT_MS) return 0;
-    const gapMs = 1_000 / (HASTE * this.callsPerSecond);
+    const gapMs = 1_000 / (RATE_FACTOR * this.callsPerSecond);
     const turnMs = Math.max(this.nextMs.get(key) ?? Number.NEGATIVE_INFINITY, nowMs - (TOGETHER - 1) * gapMs);
     this.nextMs.set(key, turnMs + gapMs);
     return Math.max(0, Math.floor(turnMs - nowMs));

@@ -1,12 +1,12 @@
 import type { Alarms } from "../capture/alarms/alarms.js";
-import type { Lookout } from "../capture/alarms/lookout.js";
+import type { CaptureGuard } from "../capture/alarms/capture-guard.js";
 import type { CaptureJobs } from "../capture/capture-jobs.js";
 import type { ExcludeCheck } from "../capture/exclude-check.js";
 import type { ScheduleStore } from "../capture/schedule-store.js";
 import type { Status } from "../capture/status.js";
 import type { Config } from "../config/config.js";
 import type { History } from "../history/history.js";
-import type { Rebuild } from "../index/feed/rebuild.js";
+import type { IndexRebuild } from "../index/feed/rebuild.js";
 import type { Verifier } from "../integrity/verify/verifier.js";
 import type { Breaking } from "../locks/client-locks/breaking.js";
 import type { Broken } from "../locks/client-locks/broken.js";
@@ -31,9 +31,9 @@ import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { TreeJobs } from "../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../trees/large-transactions.js";
 import type { StoreMark } from "../volume/store-mark.js";
-import type { Copies } from "./file-ops/copies.js";
+import type { ContentSender } from "./content-sender.js";
+import type { CopySources } from "./file-ops/copies.js";
 import type { Mutations } from "./mutations.js";
-import type { Reading } from "./reading.js";
 
 /** What became of the changes that were under way when a replica began to drain. */
 export interface Drained {
@@ -62,10 +62,10 @@ export interface ApiDependencies {
 
   readonly mutations: Mutations;
   readonly large: LargeTransactions;
-  readonly copies: Copies;
+  readonly copies: CopySources;
   readonly trees: Trees;
 
-  readonly reading: Reading;
+  readonly reading: ContentSender;
   readonly listing: Listing;
   readonly revisions: Revisions;
   readonly outcomes: Outcomes;
@@ -78,7 +78,7 @@ export interface ApiDependencies {
   readonly restores: Restores;
   readonly treeJobs: TreeJobs;
   readonly captureJobs: CaptureJobs;
-  readonly lookout: Lookout;
+  readonly captureGuard: CaptureGuard;
   readonly alarms: Alarms;
   readonly excludeCheck: ExcludeCheck;
   readonly schedules: ScheduleStore;
@@ -92,7 +92,7 @@ export interface ApiDependencies {
   readonly onBroken: (broken: Broken, traceId: string) => Promise<void>;
 
   readonly history: History;
-  readonly rebuild: Rebuild;
+  readonly rebuild: IndexRebuild;
   readonly verifier: Verifier;
   readonly mirror: Mirror | undefined;
   readonly incidents: Incidents;

@@ -6,7 +6,7 @@ import { hasEnded, incompleteOf, type JobKind, type JobLogEntry, type JobRequest
 import { isJobId } from "../jobs/job-store.js";
 import type { Jobs, MayFollow } from "../jobs/jobs.js";
 import { errorOf, type StoredError } from "../jobs/stored-error.js";
-import { Room } from "./grpc/answer-size.js";
+import { AnswerBudget } from "./grpc/answer-size.js";
 import type { CallContext } from "./grpc/call.js";
 import { checkPageSize } from "./grpc/fields.js";
 import { fromPageToken, refuseToken, toPageToken } from "./grpc/page-token.js";
@@ -25,11 +25,11 @@ export async function jobPage<Request extends JobRequest, Entry extends JobLogEn
   const size = checkPageSize(request.pageSize);
   let last = fromPageToken(request.pageToken);
   if (last !== "" && !isJobId(last)) refuseToken();
-  const room = new Room();
+  const budget = new AnswerBudget();
   const page: MessageShape<Desc>[] = [];
   for await (const view of jobs.list(last, request.activeOnly, mayFollow)) {
     const message = await toMessage(view);
-    if (page.length === size || !room.takes(schema, message)) return { page, nextPageToken: toPageToken(last) };
+    if (page.length === size || !budget.takes(schema, message)) return { page, nextPageToken: toPageToken(last) };
     page.push(message);
     last = view.job.id;
   }

@@ -18,11 +18,11 @@ import { type Check, type Intent, isShortLived, type Lease, type Precondition } 
 import type { FilePath } from "../model/path.js";
 import type { Files } from "../read/query/files.js";
 import type { Contents } from "../write/pipeline/contents.js";
-import { checkEdits } from "../write/pipeline/given.js";
 import { demandLinkTree } from "../write/pipeline/link-rule.js";
 import type { Finished } from "../write/pipeline/pipeline.js";
 import { checkCondition, checkPreconditions } from "../write/pipeline/preconditions.js";
 import { assertPublished } from "../write/pipeline/published.js";
+import { checkEdits } from "../write/pipeline/resolved-source.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Uploads } from "../write/uploads/uploads.js";
 import type { CallContext } from "./grpc/call.js";
@@ -30,7 +30,7 @@ import type { Options } from "./grpc/fields.js";
 import { toFileInfo, toResult } from "./grpc/messages.js";
 
 /** Tells whether the replica takes changes at the moment. */
-export interface Gate {
+export interface ChangeGate {
   /** The error for callers while it does not: it drains, or Redis is too far behind. Undefined while it does. */
   refusal(): SafeOperationError | undefined;
 }
@@ -65,7 +65,7 @@ export class Mutations {
     private readonly submit: Submit,
     readonly uploads: Uploads,
     readonly files: Files,
-    private readonly gate: Gate,
+    private readonly gate: ChangeGate,
     private readonly leases: Leases,
     private readonly locks: Pick<ClientLocks, "assertLasts" | "using">,
     /** Undefined without content rules. */

@@ -1,13 +1,13 @@
 import { type Permit, Shares } from "../access/shares.js";
-import type { Order } from "../jobs/job.js";
+import type { JobOrder } from "../jobs/job.js";
 import { Jobs } from "../jobs/jobs.js";
-import { isFull } from "../volume/spending.js";
+import { isFull } from "../volume/reserve-use.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
-import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
+import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 import { CaptureRunner } from "./runner.js";
 
 /** The jobs that capture trees, for callers and for schedules. */
-export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
+export class CaptureJobs extends Jobs<CaptureJobRequest, CaptureEntry> {
   /** The trees that are being judged without a job. */
   private readonly judging = new Set<string>();
 
@@ -16,7 +16,7 @@ export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
   }
 
   /** An attack may leave no room for the files of a job. The tree is judged all the same. */
-  override async startAs(key: string | undefined, order: Order<CaptureRequest>, permit: Permit) {
+  override async startAs(key: string | undefined, order: JobOrder<CaptureJobRequest>, permit: Permit) {
     try {
       return await super.startAs(key, order, permit);
     } catch (error) {
@@ -25,11 +25,11 @@ export class CaptureJobs extends Jobs<CaptureRequest, CaptureEntry> {
     }
   }
 
-  private async judge({ path: tree, exclude }: CaptureRequest): Promise<void> {
-    const { lookout, warn } = this.dependencies;
+  private async judge({ path: tree, exclude }: CaptureJobRequest): Promise<void> {
+    const { captureGuard, warn } = this.dependencies;
     if (this.judging.has(tree) || this.judging.size >= this.shares.limit) return;
     this.judging.add(tree);
-    await lookout
+    await captureGuard
       .judge({ tree, exclude, signal: this.draining.signal })
       .catch((error: unknown) => warn("a tree on a full volume cannot be judged", "", error));
     this.judging.delete(tree);

@@ -5,10 +5,10 @@ import { storedError } from "../jobs/stored-error.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import type { CaptureJobs } from "./capture-jobs.js";
 import { type CaptureJob, type CaptureView, scheduledPathOf } from "./job.js";
-import { keyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedule } from "./schedule-store.js";
+import { jobKeyOf, nameOf, type Schedule, type ScheduleStore, type StoredSchedule } from "./schedule-store.js";
 
 /** Each schedule adds this to the pause between two looks, since a look reads the files of all. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** A capture that holds up the next one, and has logged no progress for this long, is an incident. */
 const STALLED_MS = 15 * 60_000;
 /** The pauses between the entries of a job's log grow with its age, so an old job may be silent for this share of it. */
@@ -19,7 +19,7 @@ export interface DueCapturesDependencies {
   readonly jobs: Pick<CaptureJobs, "active" | "shares" | "startAs">;
   readonly incidents: Pick<Incidents, "open" | "close">;
   /** The wall clock, and a monotonic one. */
-  readonly clocks: { wallMs(): number; steadyMs(): number };
+  readonly clocks: { wallMs(): number; monotonicMs(): number };
   onStarted(job: CaptureJob): void;
   onNotStarted(error: unknown): void;
 }
@@ -45,15 +45,15 @@ export class DueCaptures {
   private readonly seen = new Map<string, Seen>();
   /** The schedules with an open incident of this replica: what is wrong, and as of which capture. */
   private readonly failing = new Map<string, { readonly problem: string; readonly run: number }>();
-  private nextLookMs = Number.NEGATIVE_INFINITY;
+  private nextPollMs = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly dependencies: DueCapturesDependencies) {}
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { schedules, clocks } = this.dependencies;
-    if (clocks.steadyMs() < this.nextLookMs) return;
+    if (clocks.monotonicMs() < this.nextPollMs) return;
     const all = await schedules.all();
-    this.nextLookMs = clocks.steadyMs() + LOOK_MS * all.length;
+    this.nextPollMs = clocks.monotonicMs() + POLL_MS * all.length;
     const names = new Set(all.map(({ name }) => name));
     for (const name of this.seen.keys()) if (!names.has(name)) this.seen.delete(name);
     for (const name of this.failing.keys()) if (!names.has(name)) this.recovered(name);
@@ -65,7 +65,7 @@ export class DueCaptures {
         this.failed(name, runs.at(-1) ?? 0, "", problem);
         continue;
       }
-      await this.lookForRecovery(stored);
+      await this.checkRecovery(stored);
       const { startMs, scheduleId } = await this.lastStart(stored);
       // A schedule that has replaced another one captures at once.
       const waitMs = scheduleId === schedule.request.scheduleId ? schedule.intervalMs : 0;
@@ -73,7 +73,7 @@ export class DueCaptures {
     }
     // The longest overdue comes first, so that none starves when the replica has no room for all.
     for (const { stored, schedule, dueMs } of due.sort((left, right) => left.dueMs - right.dueMs || 0))
-      if (dueMs <= clocks.steadyMs()) await this.start(stored, schedule);
+      if (dueMs <= clocks.monotonicMs()) await this.start(stored, schedule);
   }
 
   /** Opens or closes the incident of a schedule when one of its captures has ended in this replica. */
@@ -99,7 +99,7 @@ export class DueCaptures {
     if (seen && seen.run >= run) return seen;
     const last = await schedules.capture(name, runs.at(-1));
     const agoMs = last ? Math.max(0, clocks.wallMs() - last.job.createTimeMs) : Number.POSITIVE_INFINITY;
-    const now = { run, startMs: clocks.steadyMs() - (seen ? 0 : agoMs), scheduleId: last?.job.request.scheduleId };
+    const now = { run, startMs: clocks.monotonicMs() - (seen ? 0 : agoMs), scheduleId: last?.job.request.scheduleId };
     this.seen.set(name, now);
     return now;
   }
@@ -109,10 +109,10 @@ export class DueCaptures {
     const { name, runs } = stored;
     const run = runs.at(-1) ?? 0;
     const last = await schedules.capture(name, runs.at(-1));
-    if (last && !hasEnded(last.status)) return this.lookForStall(name, last);
+    if (last && !hasEnded(last.status)) return this.checkStall(name, last);
     // Callers keep their share of the replica.
     if (jobs.active >= jobs.shares.share) return;
-    const startMs = clocks.steadyMs();
+    const startMs = clocks.monotonicMs();
     try {
       await schedules.prune(stored);
       // The log of a tree joins the operations of a capture by their trace id.
@@ -123,7 +123,7 @@ export class DueCaptures {
         traceId: randomBytes(16).toString("hex"),
         groups: [],
       };
-      const { job, isNew } = await jobs.startAs(keyOf(name, run + 1), order, OWN_WORK);
+      const { job, isNew } = await jobs.startAs(jobKeyOf(name, run + 1), order, OWN_WORK);
       this.seen.set(name, { run: run + 1, startMs, scheduleId: job.request.scheduleId });
       if (isNew) onStarted(job);
     } catch (error) {
@@ -137,8 +137,9 @@ export class DueCaptures {
   }
 
   /** A capture that never ends never fails, and no later one begins. */
-  private lookForStall(name: string, { job, status: { entry } }: CaptureView): void {
-    const [seen, nowMs] = [this.seen.get(name), this.dependencies.clocks.steadyMs()];
+  private checkStall(name: string, { job, status: { entry } }: CaptureView): void {
+    const seen = this.seen.get(name);
+    const nowMs = this.dependencies.clocks.monotonicMs();
     if (!seen) return;
     if (seen.silent?.entry !== entry) seen.silent = { entry, sinceMs: nowMs };
     const { sinceMs } = seen.silent;
@@ -151,7 +152,7 @@ export class DueCaptures {
   }
 
   /** A later capture may have succeeded in another replica. */
-  private async lookForRecovery({ name, runs }: StoredSchedule): Promise<void> {
+  private async checkRecovery({ name, runs }: StoredSchedule): Promise<void> {
     const failing = this.failing.get(name);
     if (!failing) return;
     // The newest one may still run, whenever this replica looks.

@@ -87,7 +87,8 @@ export class ExcludeCheck {
   private async *entriesOf(tree: FilePath | "", all: TreeGlobs) {
     const { volume } = this.dependencies;
     const live = new Set<string>();
-    const [wanted, excluded] = [[tree], [] as FilePath[]];
+    const wanted = [tree];
+    const excluded = [] as FilePath[];
     // What is excluded comes last. It may be most of the tree, and tells only whether a second glob matches, too.
     // The command itself reports what cannot be listed.
     for (const directories of [wanted, excluded])

@@ -5,7 +5,7 @@ import { OldNames } from "../volume/scan/old-names.js";
 import { NotPlainError, type Volume } from "../volume/volume.js";
 
 /** Whether nothing is at the top of a tree. What the service may not see is not gone. */
-export async function isGone(volume: Volume, tree: FilePath | ""): Promise<boolean> {
+export async function isTreeGone(volume: Volume, tree: FilePath | ""): Promise<boolean> {
   try {
     return tree !== "" && (!(await volume.peek(tree)) || (await new OldNames(volume).has(tree)));
   } catch (error) {
@@ -17,6 +17,6 @@ export async function isGone(volume: Volume, tree: FilePath | ""): Promise<boole
 
 /** A snapshot of a tree that is gone would be empty, and pass for a good one. */
 export async function refuseGone(volume: Volume, path: FilePath | ""): Promise<void> {
-  if (!(await isGone(volume, path))) return;
+  if (!(await isTreeGone(volume, path))) return;
   throw new PathNotFoundError({ path }, "the tree is gone. Restore it from its history, or name its new path.");
 }

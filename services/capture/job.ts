@@ -4,10 +4,10 @@ import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
 import type { FilePath } from "../model/path.js";
 import type { Keep } from "../model/restore-points.js";
-import type { CaptureRoom } from "./engine/room.js";
+import type { CaptureRoom } from "./engine/space.js";
 import type { Problem } from "./problems.js";
 
-export interface CaptureRequest extends jobs.JobRequest {
+export interface CaptureJobRequest extends jobs.JobRequest {
   readonly path: FilePath | "";
   readonly exclude: readonly string[];
   readonly excludeWarnings?: string[];
@@ -19,7 +19,7 @@ export interface CaptureRequest extends jobs.JobRequest {
   readonly keep?: Keep | undefined;
 }
 
-export const scheduledPathOf = ({ path, deployed }: CaptureRequest): string => deployed?.path ?? path;
+export const scheduledPathOf = ({ path, deployed }: CaptureJobRequest): string => deployed?.path ?? path;
 
 export const NO_COUNTS = {
   entriesExamined: 0,
@@ -54,10 +54,10 @@ export interface CaptureEntry {
   readonly status: CaptureStatus;
 }
 
-export type CaptureJob = jobs.Job<CaptureRequest>;
-export type CaptureView = jobs.JobView<CaptureRequest, CaptureEntry>;
+export type CaptureJob = jobs.Job<CaptureJobRequest>;
+export type CaptureView = jobs.JobView<CaptureJobRequest, CaptureEntry>;
 
-export const CAPTURES: jobs.JobKind<CaptureRequest, CaptureEntry> = {
+export const CAPTURES: jobs.JobKind<CaptureJobRequest, CaptureEntry> = {
   noun: "capture",
   reason: "RECOVERY_CAPTURE",
   idKey: "capture_id",

@@ -3,7 +3,7 @@ import type { JobStore } from "../jobs/job-store.js";
 import { SCHEDULES, ScheduleFiles } from "../jobs/schedule-files.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { shownName } from "../volume/history-root.js";
-import type { CaptureEntry, CaptureRequest } from "./job.js";
+import type { CaptureEntry, CaptureJobRequest } from "./job.js";
 import type { Schedule } from "./schedule-store.js";
 
 const SCHEDULE_OR_RUN = /^([0-9a-f]{64})(?:\.(\d+))?$/;
@@ -19,7 +19,7 @@ export class LostSchedules {
   private listed = new Set<string>();
 
   constructor(
-    private readonly jobs: JobStore<CaptureRequest, CaptureEntry>,
+    private readonly jobs: JobStore<CaptureJobRequest, CaptureEntry>,
     private readonly incidents: Pick<Incidents, "open" | "close">,
   ) {}
 

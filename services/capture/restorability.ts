@@ -16,7 +16,7 @@ const OBSTACLES: Readonly<Record<string, string>> = {
 };
 
 /** What would keep a restore of a tree from working. */
-export interface RestoreOutlook {
+export interface RestoreObstacles {
   readonly directoriesUnrestorable: number;
   readonly warnings: readonly string[];
 }
@@ -43,11 +43,11 @@ export class Restorability {
   }
 
   /** `unstoredBytes` is what the next capture will take. */
-  async end(unstoredBytes: number): Promise<RestoreOutlook> {
+  async end(unstoredBytes: number): Promise<RestoreObstacles> {
     const warnings = [...this.named];
     if (this.refused > NAMED_MAX) warnings.push(`further directories like these: ${this.refused - NAMED_MAX}`);
-    const room = await historyOf(this.volume).space?.().room();
-    const freeBytes = Math.max(0, (room?.freeBytes ?? Number.POSITIVE_INFINITY) - unstoredBytes);
+    const capacity = await historyOf(this.volume).space?.().capacity();
+    const freeBytes = Math.max(0, (capacity?.freeBytes ?? Number.POSITIVE_INFINITY) - unstoredBytes);
     if (this.sizeBytes > freeBytes)
       warnings.push(
         `if all files were overwritten, a restore would need up to ${sizeText(Math.ceil(this.sizeBytes))} to keep ` +
@@ -57,7 +57,7 @@ export class Restorability {
   }
 
   private obstacleAt(path: FilePath): Promise<string | undefined> {
-    return this.volume.dryRun(path, "in", { comeback: { sizeBytes: 0 } }).then(
+    return this.volume.dryRun(path, "in", { restoredEntry: { sizeBytes: 0 } }).then(
       () => undefined,
       // The comparison reports a path that cannot be reached.
       (error: unknown) => OBSTACLES[codeOf(error) ?? ""],

@@ -3,11 +3,11 @@ import { Runner, type Summary } from "../jobs/runner.js";
 import { storedError } from "../jobs/stored-error.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
 import { PATH_BYTES } from "./engine/batch.js";
-import type { Difference } from "./engine/difference.js";
+import type { CaptureDifference } from "./engine/difference.js";
 import type { CaptureEstimate, CaptureProgress } from "./engine/outcome.js";
-import { roomFor } from "./engine/room.js";
+import { spaceFor } from "./engine/space.js";
 import { refuseGone } from "./gone.js";
-import type { CaptureEntry, CaptureRequest, CaptureView, NO_COUNTS } from "./job.js";
+import type { CaptureEntry, CaptureJobRequest, CaptureView, NO_COUNTS } from "./job.js";
 import { Problems, problemOf } from "./problems.js";
 
 /** How long a capture waits for a volume or an index that is unavailable, before it fails. */
@@ -18,13 +18,13 @@ const RETRY_MS = 1_000;
  * The work of a capture:
  *
  *     count       a walk that opens no file finds the totals, and the room that the capture may need
- *     judge       `Lookout` opens an alarm if the walk has found an accident
+ *     judge       `CaptureGuard` opens an alarm if the walk has found an accident
  *     capture     stores what differs. It walks again only if that is too much to remember
  *     keep        a schedule makes its restore point
  *
  * The history itself says what is done. So a later runner just walks again, and stores only what still differs.
  */
-export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
+export class CaptureRunner extends Runner<CaptureJobRequest, CaptureEntry> {
   private problems = new Problems();
   private unsteadyPaths: readonly string[] = [];
 
@@ -67,7 +67,7 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
   private async count({ entries: entriesTotal, sizeBytes }: CaptureEstimate): Promise<void> {
     const { recorder, dependencies } = this;
     const bytesTotal = sizeBytes - entriesTotal * PATH_BYTES;
-    const room = await roomFor(dependencies.volume, entriesTotal, bytesTotal);
+    const room = await spaceFor(dependencies.volume, entriesTotal, bytesTotal);
     // Callers learn of the room before the first byte is stored.
     await recorder.flush({}, { counting: false, entriesTotal, bytesTotal, room });
   }
@@ -92,11 +92,11 @@ export class CaptureRunner extends Runner<CaptureRequest, CaptureEntry> {
         ...{ entriesDone, entriesTotal: entriesDone, bytesDone, bytesTotal: bytesDone },
       });
     };
-    const onItem = (each: Difference) => each.state === "left out" && problems.add(problemOf(each));
+    const onItem = (each: CaptureDifference) => each.state === "left out" && problems.add(problemOf(each));
     // The history of the link tells which release was served at a time, also after a switch by another program.
     const tree = job.request.deployed?.link;
-    if (tree) await this.dependencies.lookout.capture({ tree, identity, labels, onItem, signal: this.stop });
-    const summary = await this.dependencies.lookout.capture({
+    if (tree) await this.dependencies.captureGuard.capture({ tree, identity, labels, onItem, signal: this.stop });
+    const summary = await this.dependencies.captureGuard.capture({
       ...this.scope,
       identity,
       labels,

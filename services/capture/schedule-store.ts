@@ -12,7 +12,7 @@ import { pointsMaxOf } from "../model/restore-points.js";
 import type { Deployment } from "../read/query/link-above.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import { shownName } from "../volume/history-root.js";
-import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
+import type { CaptureEntry, CaptureJobRequest, CaptureView } from "./job.js";
 
 export const SCHEDULES_MAX = 100;
 /** How many captures of a schedule stay listed. */
@@ -27,7 +27,7 @@ const DIRECTORY = "schedules";
 const NAME = /^([0-9a-f]{64})(?:\.([1-9]\d*))?$/;
 
 export interface Schedule {
-  readonly request: CaptureRequest;
+  readonly request: CaptureJobRequest;
   readonly intervalMs: number;
   readonly updateTimeMs: number;
 }
@@ -47,17 +47,17 @@ const byPath = (left: StoredSchedule, right: StoredSchedule): number =>
 export const nameOf = (path: string): string => hash("sha256", path);
 
 /** The key of a job, so that only one replica starts the capture of this number. */
-export const keyOf = (name: string, run: number): string => `${DIRECTORY}/${name}.${run}`;
+export const jobKeyOf = (name: string, run: number): string => `${DIRECTORY}/${name}.${run}`;
 
 /** The schedules on the volume, and which captures they have started. docs/internals/jobs.md lists their files. */
 export class ScheduleStore {
   constructor(
-    private readonly jobs: JobStore<CaptureRequest, CaptureEntry>,
+    private readonly jobs: JobStore<CaptureJobRequest, CaptureEntry>,
     private readonly deploymentOf: (path: string) => Promise<Deployment | undefined>,
   ) {}
 
   /** What a schedule captures now. For a deployed path, that is the served release. */
-  async resolve(request: CaptureRequest): Promise<CaptureRequest> {
+  async resolve(request: CaptureJobRequest): Promise<CaptureJobRequest> {
     const found = await this.deploymentOf(request.path);
     return found ? { ...request, path: found.served, deployed: { path: request.path, link: found.link } } : request;
   }
@@ -149,7 +149,7 @@ export class ScheduleStore {
   /** Undefined when the job is gone or damaged. */
   async capture(name: string, run: number | undefined): Promise<CaptureView | undefined> {
     const { jobs } = this;
-    const linked = run === undefined ? undefined : await jobs.byKey(keyOf(name, run)).catch(ignoreDamagedJob);
+    const linked = run === undefined ? undefined : await jobs.byKey(jobKeyOf(name, run)).catch(ignoreDamagedJob);
     const job = linked && (await jobs.find(linked.id).catch(ignoreDamagedJob));
     return job && { job, status: await jobs.status(job) };
   }
@@ -160,13 +160,14 @@ export class ScheduleStore {
       const view = await this.capture(name, run);
       if (view && !hasEnded(view.status)) continue;
       if (view) await this.jobs.remove(view.job.id);
-      await this.jobs.files.remove(keyOf(name, run));
+      await this.jobs.files.remove(jobKeyOf(name, run));
     }
   }
 }
 
 function checkPoints(schedules: readonly Schedule[]): void {
-  let [points, sizeBytes] = [0, 0];
+  let points = 0;
+  let sizeBytes = 0;
   for (const { path, exclude, keep } of schedules.map(({ request }) => request)) {
     points += pointsMaxOf(keep);
     sizeBytes += pointsMaxOf(keep) * Buffer.byteLength(path + withoutLongLists(exclude).join(""));

@@ -1,12 +1,12 @@
 import type { FilePath } from "../model/path.js";
 import type { PastParts } from "../past/dependencies.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
-import { type CaptureRoom, roomFor } from "./engine/room.js";
+import { type CaptureRoom, spaceFor } from "./engine/space.js";
 import { Fold, type StatusEntry } from "./fold.js";
-import { isGone } from "./gone.js";
+import { isTreeGone } from "./gone.js";
 import { MadeParents } from "./made-parents.js";
 import { type Problem, problemOf } from "./problems.js";
-import { Restorability, type RestoreOutlook } from "./restorability.js";
+import { Restorability, type RestoreObstacles } from "./restorability.js";
 
 const PROGRESS_MS = 1_000;
 
@@ -32,7 +32,7 @@ export type StatusEvent =
       readonly summary: StatusCounts;
       readonly room: CaptureRoom;
       readonly isGone: boolean;
-      readonly outlook: RestoreOutlook;
+      readonly outlook: RestoreObstacles;
     };
 
 const noneOfEach = (): Record<Kind, number> => ({ new: 0, changed: 0, deleted: 0, failed: 0, skipped: 0 });
@@ -48,21 +48,21 @@ export class Status {
     const { captures, volume } = this.dependencies;
     const counts: StatusCounts = { ...noneOfEach(), examined: 0, unsteady: 0, sizeBytes: 0 };
     const sent = noneOfEach();
-    const hasRoom = (kind: Kind): boolean => sent[kind]++ < entriesMax;
+    const hasSpace = (kind: Kind): boolean => sent[kind]++ < entriesMax;
     const fold = isFolded ? new Fold() : undefined;
     const parents = new MadeParents(this.dependencies, scope.tree);
     const restorability = new Restorability(volume);
-    let toldMs = performance.now();
+    let reportedMs = performance.now();
     for await (const each of captures.differences({ ...scope, withUnchanged: true })) {
-      if (performance.now() - toldMs >= PROGRESS_MS) {
+      if (performance.now() - reportedMs >= PROGRESS_MS) {
         yield { progress: { ...counts } };
-        toldMs = performance.now();
+        reportedMs = performance.now();
       }
       if (each.state === "left out") {
         const problem = problemOf(each);
         const kind = problem.isSkipped ? "skipped" : "failed";
         counts[kind] += 1;
-        if (hasRoom(kind)) yield { problem };
+        if (hasSpace(kind)) yield { problem };
         continue;
       }
       const { path, type } = each;
@@ -85,14 +85,14 @@ export class Status {
         counts[state] += 1;
         counts.sizeBytes += found.sizeBytes;
       }
-      for (const entry of fold?.add(path, found) ?? (found ? [found] : [])) if (hasRoom(entry.state)) yield { entry };
+      for (const entry of fold?.add(path, found) ?? (found ? [found] : [])) if (hasSpace(entry.state)) yield { entry };
     }
-    for (const entry of fold?.end() ?? []) if (hasRoom(entry.state)) yield { entry };
+    for (const entry of fold?.end() ?? []) if (hasSpace(entry.state)) yield { entry };
     yield {
       summary: counts,
       outlook: await restorability.end(counts.sizeBytes),
-      isGone: await isGone(volume, scope.tree),
-      room: await roomFor(volume, counts.new + counts.changed + counts.deleted, counts.sizeBytes),
+      isGone: await isTreeGone(volume, scope.tree),
+      room: await spaceFor(volume, counts.new + counts.changed + counts.deleted, counts.sizeBytes),
     };
   }
 }

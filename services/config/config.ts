@@ -18,7 +18,7 @@ import { monitoringSettings } from "./monitoring.js";
 import { redisProblems, redisSettings } from "./redis.js";
 import { replicaSettings } from "./replica.js";
 import { restoreSettings } from "./restore.js";
-import { problemOf, unknownName, type Written } from "./value.js";
+import { type RawSetting, settingProblemOf, unknownName } from "./value.js";
 import { isMeantForUs, variableOf } from "./variables.js";
 import { verifySettings } from "./verify.js";
 import { volumeSettings } from "./volume.js";
@@ -51,7 +51,7 @@ export function loadConfig(environment: NodeJS.ProcessEnv): Config {
   const keys = Object.keys(schema.shape);
   const byVariable = new Map(keys.map((key) => [variableOf(key), key]));
   const problems: string[] = [];
-  const written = new Map<string, Written>();
+  const written = new Map<string, RawSetting>();
   for (const [name, setting] of readConfigFile(environment.SAFEFILE_CONFIG?.trim() || undefined)) {
     if (keys.includes(name)) written.set(name, setting);
     else problems.push(unknownName(name, setting.where, keys));
@@ -68,10 +68,10 @@ export function loadConfig(environment: NodeJS.ProcessEnv): Config {
   const parsed = schema.safeParse(values);
   for (const issue of parsed.error?.issues ?? []) {
     const key = String(issue.path[0]);
-    problems.push(problemOf(key, written.get(key), issue));
+    problems.push(settingProblemOf(key, written.get(key), issue));
   }
   for (const [key, message] of problemsBetween(values))
-    problems.push(problemOf(key, written.get(key), { code: "custom", message, path: [key], input: undefined }));
+    problems.push(settingProblemOf(key, written.get(key), { code: "custom", message, path: [key], input: undefined }));
   if (problems.length > 0 || !parsed.success) throw new ConfigError(problems.join("\n"));
   return parsed.data;
 }

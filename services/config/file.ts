@@ -12,7 +12,7 @@ import {
   type YAMLError,
 } from "yaml";
 import { FALSE_BLANK, TextError, textOf } from "./text.js";
-import { shown, type Written } from "./value.js";
+import { type RawSetting, shown } from "./value.js";
 
 /** The settings cannot be used. The message has one line for each problem. */
 export class ConfigError extends Error {}
@@ -22,7 +22,7 @@ export const FILE_DEFAULT = "safefile.yaml";
 const LOOKS_LIKE_IT = /^safefile\.ya?ml(\.txt)?$/i;
 
 /** Reads the settings file. Only the default file may be missing, which sets nothing. Throws ConfigError. */
-export function readConfigFile(named: string | undefined): ReadonlyMap<string, Written> {
+export function readConfigFile(named: string | undefined): ReadonlyMap<string, RawSetting> {
   const file = named ?? FILE_DEFAULT;
   const bytes = read(file, named !== undefined);
   if (!bytes) return new Map();
@@ -65,7 +65,7 @@ function assertNoneLike(file: string): undefined {
   if (like) throw new ConfigError(`${like} is not read: rename it to ${file}, or set SAFEFILE_CONFIG=${like}`);
 }
 
-function settingsIn(text: string, file: string): ReadonlyMap<string, Written> {
+function settingsIn(text: string, file: string): ReadonlyMap<string, RawSetting> {
   const lines = new LineCounter();
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false });
   const lineOf = (position: number): number => lines.linePos(position).line;
@@ -91,13 +91,13 @@ function settingsIn(text: string, file: string): ReadonlyMap<string, Written> {
     );
   }
   const problems: string[] = [];
-  const settings = new Map<string, Written>();
+  const settings = new Map<string, RawSetting>();
   for (const { key, value } of contents.items) {
     const name = isScalar(key) ? String(key.value) : String(key);
     const node = isAlias(value) ? value.resolve(document) : value;
     const written = isSeq<Node>(node) ? node.items.map(textIn) : textIn(node);
     const isWhole = Array.isArray(written) ? !written.includes(undefined) : written !== undefined;
-    if (isWhole) settings.set(name, { value: written as Written["value"], where: at(key) });
+    if (isWhole) settings.set(name, { value: written as RawSetting["value"], where: at(key) });
     else if (isMap(node))
       problems.push(`${name}: holds settings of its own; all stand at the left margin (${at(key)})`);
     else problems.push(`${name}: has no value; take the line out for the default (${at(key)})`);

@@ -84,7 +84,7 @@ export class Reloaded<T> {
    * Looks whether a file has changed. Throws NamedFileError, and keeps the old value, while the files cannot be used.
    * This reads the contents: a watch misses the secrets that Kubernetes mounts, because it swaps a link above them.
    */
-  async look(): Promise<boolean> {
+  async poll(): Promise<boolean> {
     if (await isSame(this.seen)) return false;
     const { value, seen } = await made(this.make, this.current);
     await sleep(SETTLE_MS);
@@ -121,7 +121,7 @@ export interface NamedFilesListener {
   accepted(what: string): void;
 }
 
-/** All files that settings name. `look` is called regularly. */
+/** All files that settings name. `poll` is called regularly. */
 export class NamedFiles {
   private readonly all = new Map<string, Reloaded<unknown>>();
   private readonly messages = new Map<string, string>();
@@ -135,10 +135,10 @@ export class NamedFiles {
     return reloaded;
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     for (const [what, reloaded] of this.all) {
       try {
-        if (await reloaded.look()) this.listener.renewed(what);
+        if (await reloaded.poll()) this.listener.renewed(what);
         if (this.messages.delete(what)) this.listener.accepted(what);
       } catch (error) {
         // Whatever fails here must not keep the other files from being read: one of them may take a caller out.

@@ -23,7 +23,8 @@ export async function readPair(
   privateKey: SettingFile,
   inUse?: KeyPair,
 ): Promise<KeyPair> {
-  const [cert, key] = [await read(...certificate, true), await read(...privateKey, true)];
+  const cert = await read(...certificate, true);
+  const key = await read(...privateKey, true);
   const [own] = certificatesIn(certificate, cert);
   if (!own?.checkPrivateKey(keyIn(privateKey, key)))
     throw new NamedFileError(privateKey[0], `${privateKey[1]} does not belong to the certificate in ${certificate[1]}`);

@@ -13,7 +13,8 @@ export function proxyFor(url: URL, env = process.env): URL | undefined {
   const name = isSecure ? "HTTPS_PROXY" : "HTTP_PROXY";
   const [named, exceptions = ""] = [name, "NO_PROXY"].map((each) => env[each.toLowerCase()] || env[each]);
   if (!named) return undefined;
-  const [host, port] = [bare(url.hostname), url.port || (isSecure ? "443" : "80")];
+  const host = bare(url.hostname);
+  const port = url.port || (isSecure ? "443" : "80");
   const entries = `${ALWAYS_DIRECT},${exceptions}`.toLowerCase().match(/[^\s,]+/g) ?? [];
   if (entries.some((entry) => covers(entry, host, port))) return undefined;
   // Node would pass by a proxy without a scheme, and would quote a malformed one with its password.

@@ -2,7 +2,7 @@
 import type { z } from "zod";
 
 /** A setting as it is written in the file or a variable. */
-export interface Written {
+export interface RawSetting {
   /** The text as written, not the value that YAML makes of it: YAML would read 1.000 as 1. */
   readonly value: string | readonly string[];
   /** Such as "safefile.yaml, line 3". */
@@ -55,7 +55,7 @@ function insteadOf(key: string, value: string): string {
 }
 
 /** Explains a refused setting in one line: its name, what it must be, its value, and where that is written. */
-export function problemOf(key: string, written: Written | undefined, issue: z.core.$ZodIssue): string {
+export function settingProblemOf(key: string, written: RawSetting | undefined, issue: z.core.$ZodIssue): string {
   const value = typeof written?.value === "string" ? written.value : written?.value.join(",");
   const at = written === undefined ? "" : ` (${shown(value ?? "")} in ${written.where})`;
   return `${key}: ${said(key, value ?? "", issue)}${at}`;

@@ -16,12 +16,12 @@ export interface Violation {
 export class ContentRejectedError extends ValidationError {
   constructor(readonly details: Violation & { readonly path: string; readonly rule: string }) {
     const { path, rule, problem, line, column } = details;
-    const place = line === undefined ? "" : `line ${line}${column === undefined ? "" : `, column ${column}`}: `;
+    const position = line === undefined ? "" : `line ${line}${column === undefined ? "" : `, column ${column}`}: `;
     super(
       "CONTENT_REJECTED",
       "INVALID_ARGUMENT",
-      `The rule "${rule}" rejects the content for ${path}: ${place}${problem}. Nothing was changed; correct that and try again.`,
-      { metadata: { ...details }, fields: [{ field: "path", description: `${place}${problem}` }] },
+      `The rule "${rule}" rejects the content for ${path}: ${position}${problem}. Nothing was changed; correct that and try again.`,
+      { metadata: { ...details }, fields: [{ field: "path", description: `${position}${problem}` }] },
     );
   }
 

@@ -12,13 +12,13 @@ export interface RedisAddress {
   readonly port: number;
 }
 
-export interface Credentials {
+export interface RedisCredentials {
   readonly user?: string | undefined;
   readonly password?: string | undefined;
 }
 
 /** Servers of which one at a time is the primary for the keys of a volume. */
-export interface RedisGroup extends Credentials {
+export interface RedisGroup extends RedisCredentials {
   readonly kind: "sentinel" | "cluster";
   readonly isTls: boolean;
   /** The sentinels or nodes that are asked first. They name the others. */
@@ -26,7 +26,7 @@ export interface RedisGroup extends Credentials {
   /** What the sentinels call the primary; empty for a cluster. */
   readonly name: string;
   readonly db: number;
-  readonly sentinel: Credentials;
+  readonly sentinel: RedisCredentials;
 }
 
 const GROUP = /^redis(s?)\+(sentinel|cluster):\/\/(?:([^/?#]*)@)?([^/?#]*)([^?#]*)(?:\?([^#]*))?$/;
@@ -91,7 +91,7 @@ function split(text: string, at: string): [string, string] {
   return [first, rest.join(at)];
 }
 
-const credentials = (user = "", password = ""): Credentials => ({
+const credentials = (user = "", password = ""): RedisCredentials => ({
   user: decodeURIComponent(user) || undefined,
   password: decodeURIComponent(password) || undefined,
 });

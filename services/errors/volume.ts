@@ -154,9 +154,11 @@ const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation 
 };
 
 /** Names the history root in place of the volume, if `error` or one of its causes has come from there. */
-export function blamed(sentence: string, error: unknown): string {
+export function namingFailedRoot(sentence: string, error: unknown): string {
   if (!(error instanceof Error)) return sentence;
-  return "isOfHistoryRoot" in error ? sentence.replace("volume", "history root") : blamed(sentence, error.cause);
+  return "isOfHistoryRoot" in error
+    ? sentence.replace("volume", "history root")
+    : namingFailedRoot(sentence, error.cause);
 }
 
 /** One sentence on what an errno says of the file or the volume; undefined for a code that is no errno. */
@@ -178,6 +180,6 @@ export function errnoError(code: string, cause: unknown): SafeOperationError | u
   if (refusal)
     return new VolumeRefusalError(...refusal, `${problem} Nothing was changed; ${advice}.`, errno, cause, path);
   if (meaning === "full" || meaning === "quota")
-    return new VolumeFullError(cause, blamed(problem, cause), { errno }, advice);
+    return new VolumeFullError(cause, namingFailedRoot(problem, cause), { errno }, advice);
   return new VolumeUnavailableError(cause, problem, { errno }, advice);
 }

@@ -15,7 +15,7 @@ import type { HistoryTaskName } from "../scheduler/table.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
-import { isFull } from "../volume/spending.js";
+import { isFull } from "../volume/reserve-use.js";
 import { BackgroundRetention } from "./compaction/background-retention.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import { isQuicklyMerged } from "./compaction/merges.js";
@@ -25,7 +25,7 @@ import { Retirement } from "./coordination/retirement.js";
 import type { HistoryDependencies, PackWanted } from "./dependencies.js";
 import { forgetsAny } from "./manifest/deleted.js";
 import { withDue } from "./manifest/due.js";
-import type { Counts } from "./manifest/manifest.js";
+import type { PackCounts } from "./manifest/manifest.js";
 import type { Manifests } from "./manifest/manifests.js";
 import type { Policy } from "./manifest/policy.js";
 import type { Packs } from "./packs/packs.js";
@@ -55,7 +55,7 @@ export class History {
   readonly packWanted: PackWanted = new Emitter();
   private readonly upgrades: Upgrades;
   private readonly damaged = new Set<string>();
-  private readonly counted = new Map<string, Counts>();
+  private readonly counted = new Map<string, PackCounts>();
   private readonly retention = new BackgroundRetention();
 
   constructor(private readonly dependencies: HistoryDependencies) {
@@ -131,7 +131,7 @@ export class History {
       const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);
       // The path was forgotten since the caller has looked. The pin would wait for a revision of the next file.
-      if (manifest.erasures && !(await this.dependencies.batons.look(path)))
+      if (manifest.erasures && !(await this.dependencies.batons.probe(path)))
         throw new BackupVersionError({ path, revision });
       const owned = others.length < PINS.limit ? [] : await mapInSlices(others, (pin) => isOwn(pin.path));
       PINS.admit(permit, { total: others.length, own: owned.filter(Boolean).length });
@@ -185,7 +185,7 @@ export class History {
       await this.barrier.seal();
       await this.packAndRetire(run, signal);
       await run.withRetries(() => run.shrink(undefined, mergeAll, isQuick ? isQuicklyMerged : undefined));
-      if (mergeAll) await run.withRetries(() => run.tendTables(true));
+      if (mergeAll) await run.withRetries(() => run.maintainTables(true));
     });
   }
 
@@ -221,7 +221,7 @@ export class History {
     const refusal = dryRun && (await this.upgrades.refusalOfDryRun("policies"));
     if (refusal && policies) throw refusal;
     if (refusal) return retained(0, new Removals(), 0);
-    if (trustsClock && !dryRun) await dependencies.time.look(true);
+    if (trustsClock && !dryRun) await dependencies.time.check(true);
     let incomplete: string | undefined;
     const done = await this.maintain("prune", signal, (run) =>
       prune(dependencies, run, request, async () => {
@@ -278,7 +278,7 @@ export class History {
   }
 
   /** One periodic run. Every replica seals its segment, and the one on duty does the rest. True if it has left batons. */
-  async tend(signal?: AbortSignal): Promise<boolean> {
+  async runPeriodic(signal?: AbortSignal): Promise<boolean> {
     const { dependencies } = this;
     const due = await this.upgrades.due();
     if (due === "nothing") return false;
@@ -370,7 +370,7 @@ export class History {
       await upgradeTo2(dependencies);
       // The other tasks also run for dry runs and repairs, which must leave the format as it is.
       if (task === "batch of a capture" || task === "packing and retention") await beginPathOrderIfDue(dependencies);
-      await dependencies.time.look();
+      await dependencies.time.check();
       return await work(new Maintenance(dependencies, dependencies.time.nowMs, this.damaged, signal, this.packWanted));
     });
   }

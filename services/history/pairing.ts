@@ -81,7 +81,7 @@ export async function assertUnused({ history, historyPath }: HistoryRoot, mayBeM
 /** Throws HistoryRootError while a replica has a heartbeat in the history root, and none in this tree. */
 export async function assertNotShared({ tree, history, historyPath }: Roots, heartbeatMs: number): Promise<void> {
   const inode = String((await tree.stat(tree.control(".")))?.inode);
-  const look = async (leaf: string) => {
+  const probe = async (leaf: string) => {
     const [id, itsInode] = leaf.split(".") as [IncarnationId, string];
     const name = history.control(`fenced/${leaf}`);
     // Opening a file makes a network file system ask its server again.
@@ -91,10 +91,12 @@ export async function assertNotShared({ tree, history, historyPath }: Roots, hea
     return { leaf, isOwn, thereNs: (await history.stat(name))?.mtimeNs, hereMs: await beatMs(tree, id) };
   };
   const beats = (await namesIn(history, "fenced")).filter((name) => name.endsWith(".beat"));
-  const suspects = (await Promise.all(beats.map(look))).filter(({ isOwn, thereNs }) => !isOwn && thereNs !== undefined);
+  const suspects = (await Promise.all(beats.map(probe))).filter(
+    ({ isOwn, thereNs }) => !isOwn && thereNs !== undefined,
+  );
   if (suspects.length > 0) await sleep(BEATS * heartbeatMs);
   for (const first of suspects) {
-    const { thereNs = first.thereNs, hereMs } = await look(first.leaf);
+    const { thereNs = first.thereNs, hereMs } = await probe(first.leaf);
     if (thereNs === first.thereNs || hereMs !== first.hereMs) continue;
     throw new HistoryRootError(
       `A replica serves another copy of this volume with the history root ${historyPath}. ` +

@@ -61,7 +61,7 @@ export async function prune(
     const seen = plan.revisionsSeen + run.removed.revisions;
     if (dryRun) return retained(seen, found, 0);
     await run.shrink(plan, true);
-    if (path === "") await run.tendTables(true);
+    if (path === "") await run.maintainTables(true);
     return retained(seen, run.removed, run.bytesFreed);
   });
   if (forgotten.status === "rejected") throw forgotten.reason;

@@ -1,11 +1,11 @@
 import type { OperationId } from "../model/operation.js";
 import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import type { Counts, ListedPack, Manifest } from "./manifest/manifest.js";
+import type { ListedPack, Manifest, PackCounts } from "./manifest/manifest.js";
 import { HISTORY } from "./manifest/manifests.js";
 import { Throttle } from "./packs/throttle.js";
 import { packedPaths, revisionsIn } from "./retention/retention.js";
-import { sizeOf } from "./writers/new-pack.js";
+import { recordSizeOf } from "./writers/new-pack.js";
 
 export interface Usage {
   /** Paths with a history, deleted ones included. */
@@ -21,10 +21,10 @@ export interface Usage {
  * Changes and compaction go on meanwhile, so the figures are close and not exact. A pack whose counts the manifest lacks,
  * as one of format 2, is read once: `counted` keeps the result by its name. Without `counted`, only the bytes are right.
  */
-export async function usageOf(dependencies: HistoryDependencies, counted?: Map<string, Counts>): Promise<Usage> {
+export async function usageOf(dependencies: HistoryDependencies, counted?: Map<string, PackCounts>): Promise<Usage> {
   const { volume, journals, archive } = dependencies;
   await archive.refresh();
-  return await archive.steadily(async (manifest) => {
+  return await archive.withManifestRetry(async (manifest) => {
     const young = new Map<OperationId, { paths: string[]; revisions: number; sizeBytes: number }>();
     const aborted: OperationId[] = [];
     for (const incarnation of await journals.incarnations())
@@ -36,7 +36,7 @@ export async function usageOf(dependencies: HistoryDependencies, counted?: Map<s
         const { operation, changes } = scanned.record;
         const revisions = changes.reduce((sum, { revision, baseRevision }) => sum + revision - baseRevision, 0);
         const paths = changes.filter(({ baseRevision }) => baseRevision === 0).map(({ path }) => path);
-        young.set(operation, { paths, revisions, sizeBytes: sizeOf(scanned.record) });
+        young.set(operation, { paths, revisions, sizeBytes: recordSizeOf(scanned.record) });
       }
     for (const operation of aborted) young.delete(operation);
     const paths = new Set([...young.values()].flatMap((each) => each.paths));
@@ -67,15 +67,15 @@ async function countsOf(
   dependencies: HistoryDependencies,
   manifest: Manifest,
   pack: ListedPack,
-  counted: Map<string, Counts>,
-): Promise<Counts> {
+  counted: Map<string, PackCounts>,
+): Promise<PackCounts> {
   const known = counted.get(pack.name);
   if (known) return known;
   const throttle = new Throttle(dependencies.limits.compactBytesPerSecond);
   const counts = { paths: 0, revisions: 0 };
-  for await (const { stretches } of packedPaths(dependencies, { ...manifest, packs: [pack] }, throttle)) {
-    if (stretches.some(({ first }) => first === 1)) counts.paths += 1;
-    counts.revisions += revisionsIn(stretches.filter((each) => each.pack));
+  for await (const { ranges } of packedPaths(dependencies, { ...manifest, packs: [pack] }, throttle)) {
+    if (ranges.some(({ first }) => first === 1)) counts.paths += 1;
+    counts.revisions += revisionsIn(ranges.filter((each) => each.pack));
   }
   counted.set(pack.name, counts);
   return counts;

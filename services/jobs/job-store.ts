@@ -11,7 +11,7 @@ export const KEPT_MS = 30 * 24 * 3_600_000;
 export const isJobId = (text: string): boolean => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/.test(text);
 
 /** A key is a name in `requests/`, unless it names a directory of its own. */
-function placeOf(key: string): [directory: string, leaf: string] {
+function locationOf(key: string): [directory: string, leaf: string] {
   const [first = "", second] = key.split("/");
   return second === undefined ? ["requests", first] : [first, second];
 }
@@ -37,14 +37,14 @@ export class JobStore<Request, Entry extends JobLogEntry> {
 
   /** Returns the job that owns the key of `job`. When that is another one, `job` is removed. */
   async claimKey(job: Job<Request>): Promise<Job<Request>> {
-    if (job.key === undefined || (await this.files.link(`jobs/${job.id}/job`, ...placeOf(job.key)))) return job;
-    const first = await this.files.read<Job<Request>>(placeOf(job.key).join("/"));
+    if (job.key === undefined || (await this.files.link(`jobs/${job.id}/job`, ...locationOf(job.key)))) return job;
+    const first = await this.files.read<Job<Request>>(locationOf(job.key).join("/"));
     if (first.id !== job.id) await this.remove(job.id);
     return first;
   }
 
   byKey(key: string): Promise<Job<Request> | undefined> {
-    return this.files.find(placeOf(key).join("/"));
+    return this.files.find(locationOf(key).join("/"));
   }
 
   async find(id: string): Promise<Job<Request> | undefined> {
@@ -101,7 +101,7 @@ export class JobStore<Request, Entry extends JobLogEntry> {
       const job = await this.find(id).catch(ignoreDamagedJob);
       const status = job && (await this.status(job));
       if (status && (!hasEnded(status) || (status.endTimeMs ?? 0) + KEPT_MS > nowMs)) continue;
-      if (job?.key) await this.files.remove(placeOf(job.key).join("/"));
+      if (job?.key) await this.files.remove(locationOf(job.key).join("/"));
       await this.remove(id);
     }
   }

@@ -16,7 +16,7 @@ export interface JobRequest {
 }
 
 /** What a caller asks for. */
-export interface Order<Request = JobRequest> {
+export interface JobOrder<Request = JobRequest> {
   readonly request: Request;
   /** The request as the API shows it. It also tells a repeated request from a reused id. */
   readonly asked: unknown;
@@ -30,7 +30,7 @@ export interface Order<Request = JobRequest> {
 }
 
 /** The part of a job that never changes. */
-export interface Job<Request = JobRequest> extends Order<Request> {
+export interface Job<Request = JobRequest> extends JobOrder<Request> {
   /** A ULID, so ids sort by age. */
   readonly id: string;
   readonly createTimeMs: number;

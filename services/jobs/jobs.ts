@@ -9,7 +9,7 @@ import { pause, waitFor } from "../model/waiting.js";
 import { activeSpanId, type JobOutcome, tracedJob } from "../monitoring/telemetry/job-span.js";
 import type { TaskName } from "../scheduler/table.js";
 import { isMember } from "../storage/journal/members.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
 import {
   hasEnded,
@@ -17,9 +17,9 @@ import {
   type Job,
   JobError,
   type JobLogEntry,
+  type JobOrder,
   type JobRequest,
   type JobView,
-  type Order,
 } from "./job.js";
 import { ignoreDamagedJob } from "./job-files.js";
 import { SupersededError } from "./recorder.js";
@@ -63,7 +63,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /** What a repeated request must have in common with the first one, besides `asked`. */
-  protected essenceOf(_request: Request): unknown {
+  protected canonicalFormOf(_request: Request): unknown {
     return undefined;
   }
 
@@ -85,7 +85,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
 
   /** Starts a job, or returns the one that a call with the same request id started at any replica. */
   async start(
-    order: Order<Request>,
+    order: JobOrder<Request>,
     permit: Permit,
     assertNew?: () => Promise<void>,
   ): Promise<Started<Request, Entry>> {
@@ -101,7 +101,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   /** Starts a job unless another one has `key`. Of several replicas, only one gets a key. */
   async startAs(
     key: string | undefined,
-    order: Order<Request>,
+    order: JobOrder<Request>,
     permit: Permit,
   ): Promise<{ job: Job<Request>; isNew: boolean }> {
     const { jobs, incarnation } = this.parts;
@@ -128,7 +128,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /** The key after that of a job that answers no retries follows from that key. */
-  private async earlier({ request, requestId }: Order<Request>) {
+  private async earlier({ request, requestId }: JobOrder<Request>) {
     const { jobs } = this.parts;
     if (requestId === "") return {};
     for (let key = hash("sha256", ownedId(request.identity, requestId)); ; key = hash("sha256", `/${key}`)) {
@@ -138,9 +138,9 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
     }
   }
 
-  private async repeated(order: Order<Request>, job: Job<Request>): Promise<Started<Request, Entry>> {
-    const sent = [JSON.parse(JSON.stringify(order.asked)), this.essenceOf(order.request)];
-    if (!isDeepStrictEqual(sent, [job.asked, this.essenceOf(job.request)]))
+  private async repeated(order: JobOrder<Request>, job: Job<Request>): Promise<Started<Request, Entry>> {
+    const sent = [JSON.parse(JSON.stringify(order.asked)), this.canonicalFormOf(order.request)];
+    if (!isDeepStrictEqual(sent, [job.asked, this.canonicalFormOf(job.request)]))
       throw new RequestIdReusedError({ requestId: order.requestId, operationId: job.id, field: "request_id" });
     return { job, status: await this.parts.jobs.status(job), isRepeated: true };
   }
@@ -177,7 +177,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
   }
 
   /** Takes up the jobs that no replica runs, oldest first, and removes those that have expired. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { jobs, warn, time } = this.parts;
     for (const id of (await jobs.ids("active")).reverse())
       if (!this.runners.has(id))
@@ -258,7 +258,7 @@ export abstract class Jobs<Request extends JobRequest, Entry extends JobLogEntry
         yield entry;
         if (hasEnded(entry.status)) return;
       }
-      // The caller need not wait for the next `look`, which also reports a failure.
+      // The caller need not wait for the next `poll`, which also reports a failure.
       if (!next) await this.takeUp(job.id).catch(() => undefined);
       await (next ? waitFor(next, POLL_MS) : pause(POLL_MS));
     }

@@ -3,7 +3,7 @@ import { IndexUnavailableError, LockUnavailableError } from "../errors/index.js"
 import { pause } from "../model/waiting.js";
 import { annotateStage, tracedStage } from "../monitoring/telemetry/stage-span.js";
 import { cancellingLeaseWaits } from "../volume/kernel-lease.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import type { JobsDependencies } from "./dependencies.js";
 import { type Job, JobError, type JobLogEntry, type JobRequest, type JobState } from "./job.js";
 import type { JobAction } from "./job-rights.js";
@@ -17,7 +17,7 @@ const ENTRY_SHARE = 0.01;
 /** Every job outlasts a failure of Redis for this long. By then the index moves, or the replica hands the job over. */
 const REDIS_MS_MAX = 6_000;
 /** A job that ends its replica, as by using up its memory, must not end one after the other. */
-export const FRUITLESS_MAX = 1;
+export const CRASHES_WITHOUT_PROGRESS_MAX = 1;
 
 /** What a kind adds to the last entry. */
 export interface Summary<Entry extends JobLogEntry> {
@@ -35,7 +35,7 @@ export interface Summary<Entry extends JobLogEntry> {
  *     wind down   after a cancellation or a failure, `windDown` says what the job has come to
  *     end         an entry has the final state
  *
- * A run that ends earlier leaves the job to `Jobs.look`, in this replica or another one. A kind supplies the protected methods.
+ * A run that ends earlier leaves the job to `Jobs.poll`, in this replica or another one. A kind supplies the protected methods.
  */
 export abstract class Runner<Request extends JobRequest, Entry extends JobLogEntry> {
   readonly job: Job<Request>;
@@ -175,7 +175,11 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
         await this.checkWanted();
         return await cancellingLeaseWaits({ signal: this.halt }, () => this.attempt());
       } catch (error) {
-        if (this.stop.aborted || error instanceof SupersededError || recorder.status.fruitless > FRUITLESS_MAX)
+        if (
+          this.stop.aborted ||
+          error instanceof SupersededError ||
+          recorder.status.fruitless > CRASHES_WITHOUT_PROGRESS_MAX
+        )
           throw error;
         if (!stuck || !isDeepStrictEqual(stuck.progress, recorder.progress))
           stuck = { progress: { ...recorder.progress }, sinceMs: performance.now() };
@@ -191,7 +195,7 @@ export abstract class Runner<Request extends JobRequest, Entry extends JobLogEnt
 
   private refuseKiller(): void {
     const { kind } = this.parts.jobs;
-    if (this.recorder.status.fruitless <= FRUITLESS_MAX) return;
+    if (this.recorder.status.fruitless <= CRASHES_WITHOUT_PROGRESS_MAX) return;
     const sentence = `Two replicas in a row died before they got further with this ${kind.noun}, so it may be the cause. ${kind.kept}; see their logs, and ${kind.smaller}.`;
     throw new JobError(kind, this.job.id, "UNAVAILABLE", sentence);
   }

@@ -77,7 +77,8 @@ export class ScheduleFiles {
   /** Durably. It does not replace a sound file, which a caller may have stored meanwhile. */
   async putBack({ place, text }: ScheduleFile): Promise<void> {
     const { volume } = this;
-    const [draft, name] = [volume.control(`${SCHEDULES}/draft.${ulid()}`), volume.control(place)];
+    const draft = volume.control(`${SCHEDULES}/draft.${ulid()}`);
+    const name = volume.control(place);
     await makeDirectories(volume, ["captures", SCHEDULES]);
     try {
       await volume.createWith(draft, text, true);

@@ -5,7 +5,7 @@ export const MEMORY_BYTES_DEFAULT = 512 * 1024 * 1024;
 export const PLANNED = 0.9;
 const PROCESS_BYTES = PROCESS.reduce((sum, { bytes }) => sum + bytes, 0);
 /** In a budget that hardly holds the process, work and caches still get this part. */
-const ROOM_MIN = 1 / 4;
+const AVAILABLE_SHARE_MIN = 1 / 4;
 const FOR_CALLS = 7 / 8;
 /**
  * A smaller cache is not counted. Many live only as long as one read, and the governor's looks keep a counted one from
@@ -41,22 +41,22 @@ export class Budget {
   constructor(public bytesMax: number) {}
 
   /** What work and caches may take together. */
-  get roomBytes(): number {
-    const roomBytes = Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, ROOM_MIN * this.bytesMax);
-    return Math.min(roomBytes, PLANNED * this.heapBytesMax);
+  get availableBytes(): number {
+    const availableBytes = Math.max(PLANNED * this.bytesMax - PROCESS_BYTES, AVAILABLE_SHARE_MIN * this.bytesMax);
+    return Math.min(availableBytes, PLANNED * this.heapBytesMax);
   }
 
   /** What calls may take of that. Background work always finds the rest. */
   get callBytesMax(): number {
-    return FOR_CALLS * this.roomBytes;
+    return FOR_CALLS * this.availableBytes;
   }
 
   get freeBytes(): number {
-    return Math.max(0, this.roomBytes - this.workBytes);
+    return Math.max(0, this.availableBytes - this.workBytes);
   }
 
   /** Whether one more unit of this work fits. */
-  hasRoom(name: keyof typeof WORK): boolean {
+  hasSpace(name: keyof typeof WORK): boolean {
     return !this.isTight && WORK[name].unitBytes <= this.freeBytes;
   }
 
@@ -89,7 +89,7 @@ export class Budget {
     const caches = [...this.caches].flatMap((cache) => cache.deref() ?? []);
     const sizeBytes = caches.reduce((sum, cache) => sum + cache.sizeBytes, 0);
     // Without any cache, background work would read each block again for each record.
-    const allowedBytes = Math.max(this.freeBytes / 2, this.roomBytes / 16);
+    const allowedBytes = Math.max(this.freeBytes / 2, this.availableBytes / 16);
     for (const cache of caches) {
       cache.shrink(Math.min(part, allowedBytes / (sizeBytes || 1)));
       if (cache.sizeBytes < COUNTED_BYTES_MIN) this.caches.delete(this.counted.get(cache)!);

@@ -44,7 +44,7 @@ export class Governor {
     private readonly runtime: Runtime,
   ) {}
 
-  look(): void {
+  poll(): void {
     const { budget, runtime } = this;
     const { rss, heapUsed, external } = runtime.usage();
     const nowMs = runtime.nowMs();

@@ -4,7 +4,7 @@ import { isCall } from "../monitoring/audit/entry.js";
 import { chainsOn, readSegment, type Segment, segmentsOf } from "../monitoring/audit/segment.js";
 import { unless } from "../volume/volume.js";
 import { mirroredSegments, pieceKey } from "./audit-pieces.js";
-import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
+import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
 import { isForeignObject, isOutOfReach } from "./reader.js";
 import { sealed } from "./sealed.js";
 
@@ -50,7 +50,7 @@ export class AuditShipper {
     this.shipped ??= await this.listShipped(signal);
     const { shipped } = this;
     if (!(await this.isDue())) return;
-    await eachOf(await this.tails(shipped), PARALLEL, async ({ segment, from, isOpen }) => {
+    await eachOf(await this.tails(shipped), TRANSFERS_PARALLEL, async ({ segment, from, isOpen }) => {
       // Whole entries only: a writer may cut a torn one off, and write it anew.
       const to = (await readSegment(this.dependencies.volume, segment, from))?.endOffset ?? from;
       const isSent = to > from && (await this.send(segment.name, from, to, signal));
@@ -73,7 +73,8 @@ export class AuditShipper {
     const shipped = new Map<string, number>();
     for (const segment of await mirroredSegments(store, signal)) {
       const { place, cover, sizeBytes } = segment;
-      const [own, last] = [await volume.stat(volume.control(place)), cover.at(-1)];
+      const own = await volume.stat(volume.control(place));
+      const last = cover.at(-1);
       shipped.set(place, sizeBytes);
       try {
         if (own && last && own.sizeBytes !== sizeBytes) await reader.unseal(last.key, signal);
@@ -106,7 +107,8 @@ export class AuditShipper {
     for (const chain of await chainsOn(volume)) {
       const segments = await segmentsOf(volume, chain);
       for (const segment of segments) {
-        const [from, isOpen] = [shipped.get(segment.name) ?? 0, segment === segments.at(-1)];
+        const from = shipped.get(segment.name) ?? 0;
+        const isOpen = segment === segments.at(-1);
         if (from === Number.POSITIVE_INFINITY) continue;
         const stat = async () => {
           // The cache of a network volume may have an old size for a name.

@@ -1,7 +1,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../gen/safefile/storage/v1/pack_pb.js";
 import { unseal } from "../history/packs/block.js";
-import { joined, sha256Of } from "../history/packs/bytes.js";
+import { concatenated, sha256Of } from "../history/packs/bytes.js";
 import { decodeTrailer, HEADER_BYTES, keyIdOf, openHeader, TRAILER_BYTES } from "../history/packs/envelope.js";
 import type { PackKey } from "../history/packs/keys.js";
 import type { PackRef } from "../history/packs/pack.js";
@@ -23,7 +23,9 @@ export async function* checkedPack(
   const trailerAt = ref.sizeBytes - TRAILER_BYTES;
   const header = await reader.exactly(HEADER_BYTES);
   const digests = new Map<number, string>();
-  let [held, heldAt, last] = [[header], 0, header];
+  let held = [header];
+  let heldAt = 0;
+  let last = header;
   while (reader.position < trailerAt) {
     const offset = reader.position;
     if (offset - heldAt >= YIELD_BYTES) {
@@ -37,7 +39,7 @@ export async function* checkedPack(
   const end = await reader.exactly(TRAILER_BYTES);
   await reader.assertEnd();
   const trailer = decodeTrailer(end);
-  if (!sha256Of(end).equals(ref.sha256) || !sha256Of(joined([header, last])).equals(trailer.sha256))
+  if (!sha256Of(end).equals(ref.sha256) || !sha256Of(concatenated([header, last])).equals(trailer.sha256))
     throw new MirrorDamagedError(ref.name, "its header, directory or trailer does not match its digest");
   const keyId = keyIdOf(header);
   // A pack whose key is gone is worth its copy: the key may come back.

@@ -40,4 +40,4 @@ export interface MirrorDependencies extends MirroredParts {
 /** Below `.safefile/`. */
 export const NOTES = "mirror";
 /** How many files are sent or removed at once. Each that is sent to S3 holds up to two parts in memory. */
-export const PARALLEL = 4;
+export const TRANSFERS_PARALLEL = 4;

@@ -6,7 +6,7 @@ import { ExpendableFiles } from "../volume/expendable.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
 
 /** What the shipper tells the other replicas. It only spares work, so it is not flushed, and may be deleted. */
-const Note = z.object({
+const ShipperNote = z.object({
   shipper: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)),
   /** When that replica took over. */
   takenMs: z.number(),
@@ -24,7 +24,7 @@ const Note = z.object({
   expiryMs: z.number(),
   expiryProblem: z.string().optional(),
 });
-export type Note = z.infer<typeof Note>;
+export type ShipperNote = z.infer<typeof ShipperNote>;
 
 /** The file of the note. It names the replica on duty (scheduler/duty.ts). */
 export class NoteFile {
@@ -38,16 +38,16 @@ export class NoteFile {
   }
 
   /** Undefined also for a note that does not read. */
-  async read(): Promise<Note | undefined> {
+  async read(): Promise<ShipperNote | undefined> {
     try {
-      return Note.parse(JSON.parse(await this.files.read(this.name)));
+      return ShipperNote.parse(JSON.parse(await this.files.read(this.name)));
     } catch {
       return undefined;
     }
   }
 
   /** False if the volume does not take it. */
-  write(note: Note): Promise<boolean> {
+  write(note: ShipperNote): Promise<boolean> {
     const draft = `draft.${this.dependencies.incarnation.id}`;
     return this.writes
       .run(() => this.files.replace(this.name, `${JSON.stringify(note)}\n`, draft))

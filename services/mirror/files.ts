@@ -5,7 +5,7 @@ import type { PackKey } from "../history/packs/keys.js";
 import { heldIn } from "../history/packs/packed-change.js";
 import type { Packs } from "../history/packs/packs.js";
 import { objectOf } from "../history/writers/loose.js";
-import { bytesOf, GONE, isUnreadable } from "../integrity/verify/scope.js";
+import { GONE_OR_STALE, isUnreadable, readChunks } from "../integrity/verify/scope.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import { MirrorDamagedError } from "./blocks.js";
 import { checkedPack } from "./checked-pack.js";
@@ -28,10 +28,10 @@ export async function* checked(
 
 /** The checked bytes of `file` on the volume. `isBroken` tells the errors that mean it is damaged or gone. */
 export const readOwn = (volume: Volume, keys: readonly PackKey[], file: MirrorFile): AsyncIterable<Uint8Array> =>
-  checked(file, keys, bytesOf(volume, volume.control(file.place)));
+  checked(file, keys, readChunks(volume, volume.control(file.place)));
 
 export const isBroken = (error: unknown): boolean =>
-  error instanceof MirrorDamagedError || isUnreadable(error) || GONE.includes(codeOf(error) ?? "");
+  error instanceof MirrorDamagedError || isUnreadable(error) || GONE_OR_STALE.includes(codeOf(error) ?? "");
 
 /** Whether the volume has `file` as it was written. */
 export async function isSound(volume: Volume, keys: readonly PackKey[], file: MirrorFile, signal?: AbortSignal) {
@@ -45,7 +45,7 @@ export async function isSound(volume: Volume, keys: readonly PackKey[], file: Mi
 }
 
 /** The contents that `pack` has left in their objects. Throws the errors of packs. */
-export async function objectsOf(packs: Packs, pack: ListedPack): Promise<LooseObject[]> {
+export async function looseObjectsOf(packs: Packs, pack: ListedPack): Promise<LooseObject[]> {
   const objects = new Map<string, LooseObject>();
   if (pack.looseBytes)
     for await (const { changes } of packs.paths(pack))

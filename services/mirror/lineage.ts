@@ -2,15 +2,15 @@ import { hash } from "node:crypto";
 import { numberOf } from "../history/manifest/manifests.js";
 import { shellWord } from "../model/shell-word.js";
 import { RebuildMark } from "../storage/recovery/rebuild-mark.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import { succeeded, type Volume } from "../volume/volume.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";
 import { isForeignObject, isOutOfReach } from "./reader.js";
-import type { State, StateName } from "./state.js";
+import type { MirrorState, StateName } from "./state.js";
 
 const NOTE = /^offered\.([0-9a-f]+)\.(.+)$/;
 /** Another replica may ship a state, and drop the note of the one before, between a listing and a look at the notes. */
-const LOOKS_MAX = 5;
+const READS_MAX = 5;
 /** Some file systems keep whole seconds only. */
 const COARSE_MS = 1_000;
 
@@ -24,10 +24,10 @@ export class MirrorRefusedError extends Error {
   }
 }
 
-export interface Newest {
+export interface NewestState {
   readonly name: StateName;
   /** Undefined if it does not read. */
-  readonly state: State | undefined;
+  readonly state: MirrorState | undefined;
   /** The mirror has had later states of this volume. */
   readonly isPutBack?: boolean;
 }
@@ -36,19 +36,23 @@ export interface Newest {
  * Tells whether this volume continues the history in the mirror. Before a state is put, the volume durably notes the
  * name of its manifest. So a copy of the volume, or an older backup, knows no state that was shipped after it was made.
  */
-export class Lineage {
+export class MirrorLineage {
   constructor(
     private readonly dependencies: MirrorDependencies,
     private readonly onForeign: (key: string) => void,
   ) {}
 
   /** The newest state in the mirror; `known` if that is still so, for one short listing. Throws MirrorRefusedError. */
-  async newest(known: Newest | undefined, signal: AbortSignal, besideKey?: string): Promise<Newest | undefined> {
+  async newest(
+    known: NewestState | undefined,
+    signal: AbortSignal,
+    besideKey?: string,
+  ): Promise<NewestState | undefined> {
     const { reader, store, sealer } = this.dependencies;
     const first = async (afterKey?: string) =>
       (await reader.names(signal, afterKey)).find(({ key }) => key !== besideKey);
     let unknown: string | undefined;
-    for (let look = 1; ; look++) {
+    for (let attempt = 1; ; attempt++) {
       const name = (known && (await first(known.name.key.slice(0, -1)))) ?? (await first());
       if (!name) return undefined;
       if (name.key === known?.name.key) return known;
@@ -61,7 +65,7 @@ export class Lineage {
       if (state && state.format.volumeId !== sealer.volumeId)
         throw new MirrorRefusedError(store.url, `the history of another volume, ${state.format.volumeId}`);
       if (await this.isOwn(name)) return { name, state };
-      if (name.key === unknown || look === LOOKS_MAX) {
+      if (name.key === unknown || attempt === READS_MAX) {
         if (state && (await this.wasPassed(name))) return { name, state, isPutBack: true };
         if (await this.isForeign(name, problem, signal)) {
           reader.foreign.add(name.key);
@@ -80,7 +84,7 @@ export class Lineage {
    * Call this after the state `name` was put behind `before`. Two volumes that have looked together have both put one, and
    * at least one of them sees the other's here. That one takes its own back, and throws MirrorRefusedError.
    */
-  async confirm(name: StateName, before: Newest | undefined, signal: AbortSignal): Promise<void> {
+  async confirm(name: StateName, before: NewestState | undefined, signal: AbortSignal): Promise<void> {
     try {
       await this.newest(before, signal, name.key);
     } catch (error) {
@@ -105,8 +109,8 @@ export class Lineage {
   }
 
   /** Call this before the state of that manifest is put, or a prune removes what only earlier ones name. */
-  async offer(manifestName: string): Promise<void> {
-    await noteOffer(this.dependencies.volume, this.dependencies.locationId, manifestName);
+  async recordIntent(manifestName: string): Promise<void> {
+    await writeIntent(this.dependencies.volume, this.dependencies.locationId, manifestName);
   }
 
   /**
@@ -165,16 +169,16 @@ export class Lineage {
 export const locationIdOf = (url: string): string => hash("sha256", url).slice(0, 16);
 
 /** Whether the volume has offered that state to a mirror, or a later one. */
-export const wasOffered = async (volume: Volume, { epoch }: StateName): Promise<boolean> =>
+export const hasIntent = async (volume: Volume, { epoch }: StateName): Promise<boolean> =>
   (await notesOn(volume)).some(({ manifestName }) => numberOf(manifestName) >= epoch);
 
 /** Lets a store that was made again from its mirror go on behind the state `last`, under the volume's old id. */
 export async function continueMirror(volume: Volume, url: string, last: StateName): Promise<void> {
-  await noteOffer(volume, locationIdOf(url), last.manifestName);
+  await writeIntent(volume, locationIdOf(url), last.manifestName);
   await new RebuildMark(volume).set();
 }
 
-async function noteOffer(volume: Volume, locationId: string, manifestName: string): Promise<void> {
+async function writeIntent(volume: Volume, locationId: string, manifestName: string): Promise<void> {
   await orFromReserve(async () => {
     if (await succeeded(volume.makeDirectory(volume.control(NOTES)), ["EEXIST"]))
       await volume.syncDirectory(volume.control("."));

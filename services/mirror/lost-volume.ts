@@ -11,9 +11,9 @@ import { openRoots } from "../volume/history-directory.js";
 import { hasControl } from "../volume/is-volume.js";
 import { CONTROL } from "../volume/root.js";
 import { unless, type Volume } from "../volume/volume.js";
+import { DamagedStore } from "./damaged-store.js";
 import { lastArrivalIn } from "./past-bucket.js";
 import { MirrorReader } from "./reader.js";
-import { StoreRemains } from "./store-remains.js";
 import { openMirrorStore } from "./stores/open-store.js";
 import { type MirrorStore, MirrorStoreError, VersionsRefusedError } from "./stores/store.js";
 
@@ -36,9 +36,9 @@ export async function assertNotLost(config: Config): Promise<void> {
   const found = config.mirrorUrl === undefined ? undefined : await lossIn(config);
   if (!found) return;
   const store = (await openMirrorStore(config))!;
-  const objection = await objectionOf(store, config, found).finally(() => store.close());
+  const refusal = await refusalOf(store, config, found).finally(() => store.close());
   // A replica that started at the same time may have made the volume, and shipped its first state.
-  if (objection && (await lossIn(config))) throw new NewVolumeRefusedError(objection);
+  if (refusal && (await lossIn(config))) throw new NewVolumeRefusedError(refusal);
 }
 
 /** Keeps replicas from serving an older copy that has replaced the store under one of them. */
@@ -57,13 +57,13 @@ async function lossIn(config: Config): Promise<Loss | undefined> {
   try {
     if (!(await volume.isThere(volume.control("format"))) && !(await wasServed(volume))) return "absent";
     if (await volume.isThere(volume.control(OUTDATED))) return "outdated";
-    return (await new StoreRemains(volume).isWiped()) ? "wiped" : undefined;
+    return (await new DamagedStore(volume).isWiped()) ? "wiped" : undefined;
   } finally {
     await volume.close();
   }
 }
 
-async function objectionOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | undefined> {
+async function refusalOf(store: MirrorStore, config: Config, loss: Loss): Promise<string | undefined> {
   const { volumeRoot } = config;
   try {
     // Names need no key, and a damaged state counts, too.

@@ -6,18 +6,18 @@ import type { DependencyReport } from "../model/dependency-report.js";
 import { abandoning } from "../model/waiting.js";
 import { isLivingRival, isOnDuty } from "../scheduler/duty.js";
 import { currentTask, type Task } from "../scheduler/task.js";
-import { waitFor } from "../scheduler/waits.js";
-import { isFull } from "../volume/spending.js";
+import { waitInTask } from "../scheduler/waits.js";
+import { isFull } from "../volume/reserve-use.js";
 import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependencies.js";
-import { type Note, NoteFile } from "./duty.js";
-import { type Expired, Expiry, NOTHING_EXPIRED } from "./expiry.js";
+import { NoteFile, type ShipperNote } from "./duty.js";
+import { Expiry, type ExpiryCounts, NOTHING_EXPIRED } from "./expiry.js";
 import { isBroken } from "./files.js";
 import { locationIdOf, MirrorRefusedError } from "./lineage.js";
 import { MirrorReader } from "./reader.js";
 import { SelfRepair } from "./self-repair.js";
 import { MirrorIncompleteError, Shipper } from "./shipper.js";
 import { type MirrorStore, MirrorStoreError } from "./stores/store.js";
-import { type Mending, type MirrorEvent, MirrorVerification } from "./verification.js";
+import { type MirrorEvent, MirrorVerification, type RepairActions } from "./verification.js";
 
 const HOUR_MS = 3_600_000;
 /** The pause after a failed round doubles from this, up to the usual one. */
@@ -35,7 +35,7 @@ export interface MirrorListener extends DependencyReport {
   warn(what: string, error: unknown): void;
 }
 
-export interface MirrorStatus extends Omit<Note, "takenMs" | "sinceMs"> {
+export interface MirrorStatus extends Omit<ShipperNote, "takenMs" | "sinceMs"> {
   /** At most the changes of this time would be lost with the volume. */
   readonly lagMs: number;
 }
@@ -56,7 +56,7 @@ export class Mirror {
   private readonly notes: NoteFile;
   private readonly expiry: Expiry;
   private readonly closing = new AbortController();
-  private note: Note;
+  private note: ShipperNote;
   /** Set while this replica ships, and aborted when it no longer does. */
   private term: AbortController | undefined;
   private rounds: Promise<unknown> = Promise.resolve();
@@ -108,7 +108,7 @@ export class Mirror {
     return this.shipper.sentBytes;
   }
 
-  /** As of the last `look`. */
+  /** As of the last `poll`. */
   get lagMs(): number {
     return Math.max(0, Date.now() - (this.note.wholeMs ?? this.note.sinceMs));
   }
@@ -133,7 +133,7 @@ export class Mirror {
   }
 
   /** Call this at each heartbeat. It begins what is due, and does not wait for that. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const found = await this.notes.read();
     const isHeld = await isLivingRival(this.dependencies, found?.shipper);
     if (this.term && isHeld && this.busy.callers === 0) this.resign();
@@ -159,14 +159,14 @@ export class Mirror {
         await this.takeDuty();
         this.takeOver();
       }
-      await waitFor("shipping", () => abandoning(this.round(), signal));
+      await waitInTask("shipping", () => abandoning(this.round(), signal));
     } finally {
       this.busy.callers -= 1;
     }
   }
 
   /** Ships the present state, and removes all earlier ones at once. */
-  async prune(signal: AbortSignal): Promise<Expired> {
+  async prune(signal: AbortSignal): Promise<ExpiryCounts> {
     const { archive, store } = this.dependencies;
     const beganMs = Date.now();
     let total = NOTHING_EXPIRED;
@@ -187,7 +187,7 @@ export class Mirror {
         const { name, manifest } = await archive.manifests.durable();
         // No round may still ship an earlier manifest. Those of other replicas learn that from the offer.
         await abandoning(this.rounds, signal);
-        const isOffered = await this.shipper.lineage.offer(name).then(
+        const isOffered = await this.shipper.lineage.recordIntent(name).then(
           () => true,
           (cause: unknown) => (isFull(cause) ? false : Promise.reject(cause)),
         );
@@ -202,7 +202,11 @@ export class Mirror {
   async *verify(wanted: { allStates: boolean; dryRun: boolean }, signal: AbortSignal): AsyncGenerator<MirrorEvent> {
     // The sound history of another volume protects nothing here.
     await this.shipper.lineage.newest(undefined, signal);
-    const run = new MirrorVerification(this.dependencies, wanted.dryRun ? undefined : this.mending(signal), signal);
+    const run = new MirrorVerification(
+      this.dependencies,
+      wanted.dryRun ? undefined : this.repairActions(signal),
+      signal,
+    );
     yield* run.run(await this.dependencies.reader.names(signal), wanted.allStates);
   }
 
@@ -237,7 +241,7 @@ export class Mirror {
     if (found && !this.term) this.note = found;
   }
 
-  private taken(): Note {
+  private taken(): ShipperNote {
     return { ...this.note, shipper: this.dependencies.incarnation.id, takenMs: Date.now() };
   }
 
@@ -306,7 +310,7 @@ export class Mirror {
       if (!this.isProblemLasting)
         this.dueMs.round = Math.min(this.dueMs.round, performance.now() + RETRY_MS * 2 ** this.failures);
       if (this.failures++ === 0) this.listener.warn("shipping to the mirror failed; it is tried again", error);
-      await this.publish({ problem: problemOf(error), isRefused });
+      await this.publish({ problem: mirrorProblemOf(error), isRefused });
       throw error;
     } finally {
       if (!signal.aborted) this.report();
@@ -321,13 +325,13 @@ export class Mirror {
     const expiryMs = Date.now();
     // A round that has failed may not have found out whose mirror this is.
     const accepted = this.failures > 0 ? this.shipper.lineage.newest(undefined, signal) : Promise.resolve();
-    const expiryProblem = await accepted.then(() => this.expiry.run(signal)).then(() => undefined, problemOf);
+    const expiryProblem = await accepted.then(() => this.expiry.run(signal)).then(() => undefined, mirrorProblemOf);
     if (expiryProblem && !signal.aborted) this.listener.warn("the mirror keeps what has expired", expiryProblem);
     if (!signal.aborted) await this.publish({ expiryMs, expiryProblem });
     this.expiring = undefined;
   }
 
-  private async publish(changes: Partial<Note>): Promise<void> {
+  private async publish(changes: Partial<ShipperNote>): Promise<void> {
     const { pendingBytes, newest } = this.shipper;
     this.note = { ...this.note, ...changes, pendingBytes, ...(newest && { stateMs: newest.name.timeMs }) };
     // A round that ends must not take the duty back from a replica that has taken over.
@@ -350,7 +354,7 @@ export class Mirror {
     else this.listener.works("mirror");
   }
 
-  private mending(signal: AbortSignal): Mending {
+  private repairActions(signal: AbortSignal): RepairActions {
     const { shipper } = this;
     return {
       file: (file) =>
@@ -368,7 +372,7 @@ export class Mirror {
 }
 
 /** A sentence for an operator. */
-export function problemOf(error: unknown): string {
+export function mirrorProblemOf(error: unknown): string {
   const isWorded = [MirrorStoreError, MirrorRefusedError, MirrorIncompleteError].some((type) => error instanceof type);
   const message = error instanceof Error ? error.message : String(error);
   return isWorded ? message : `The mirror cannot be brought up to date: ${message.replace(/\.$/, "")}.`;

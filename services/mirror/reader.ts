@@ -11,11 +11,11 @@ import { unsealed } from "./sealed.js";
 import {
   decodeState,
   type MirrorFile,
+  type MirrorState,
   OBJECTS,
   PACKS,
   parseStateKey,
   STATES,
-  type State,
   type StateName,
 } from "./state.js";
 import {
@@ -83,19 +83,19 @@ export class MirrorReader {
   }
 
   /** Throws MirrorDamagedError, MirrorFileMissingError, and PackRefusedError without its key. */
-  async open(name: StateName, signal?: AbortSignal): Promise<State> {
+  async open(name: StateName, signal?: AbortSignal): Promise<MirrorState> {
     const state = decodeState(name, await this.unseal(name.key, signal));
     if (!state) throw newerPack(name.key);
     return state;
   }
 
   /** The newest state that reads, whether or not its files are there. A missing key is thrown: it is no damage. */
-  async newest(): Promise<State | undefined> {
+  async newest(): Promise<MirrorState | undefined> {
     return await this.firstOf(await this.names());
   }
 
   /** The first of these states that reads. If none does, a refusal is thrown: the credentials may lack a right. */
-  async firstOf(names: readonly StateName[], signal?: AbortSignal): Promise<State | undefined> {
+  async firstOf(names: readonly StateName[], signal?: AbortSignal): Promise<MirrorState | undefined> {
     let denied: Error | undefined;
     for (const name of names)
       try {
@@ -124,7 +124,8 @@ export class MirrorReader {
     try {
       {
         await using handle = await volume.create(name);
-        let [position, synced] = [0, 0];
+        let position = 0;
+        let synced = 0;
         for await (const chunk of this.read(file, signal)) {
           onBytes?.(chunk.length);
           await handle.write(chunk, position);

@@ -10,11 +10,11 @@ import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";
 import { inHistory } from "../volume/history-root.js";
 import { succeeded } from "../volume/volume.js";
-import { Fetching } from "./fetching.js";
 import { isSound } from "./files.js";
 import { continueMirror } from "./lineage.js";
 import { isUnusable, type MirrorReader } from "./reader.js";
-import { fileOfPack, type MirrorFile, type State } from "./state.js";
+import { RepairFetcher } from "./repair-fetcher.js";
+import { fileOfPack, type MirrorFile, type MirrorState } from "./state.js";
 
 export const fetchedManifestName = (name: string): string => `${FOUND}/history.manifests.${name}`;
 
@@ -27,7 +27,7 @@ export interface RepairSteps {
 
 /** Each method may throw MirrorStoreError. */
 export class MirrorRepair {
-  private readonly fetching: Fetching;
+  private readonly fetching: RepairFetcher;
   /** How many files it has fetched, or would fetch. */
   files = 0;
 
@@ -36,7 +36,7 @@ export class MirrorRepair {
     private readonly reader: MirrorReader,
     private readonly steps: RepairSteps,
   ) {
-    this.fetching = new Fetching(packs, reader);
+    this.fetching = new RepairFetcher(packs, reader);
   }
 
   /** Fetches the files of `manifest` that are damaged or missing. */
@@ -54,12 +54,12 @@ export class MirrorRepair {
   }
 
   /** For a volume without its manifest: fetches the files of its newest state. The repair then decides which count. */
-  async fetchNewest(state: State): Promise<void> {
+  async fetchNewest(state: MirrorState): Promise<void> {
     await this.keep(state);
     await this.fetchFor(state.manifest);
   }
 
-  async fetchSchedules({ schedules, timeMs }: State): Promise<void> {
+  async fetchSchedules({ schedules, timeMs }: MirrorState): Promise<void> {
     const files = new ScheduleFiles(this.packs.volume);
     for (const file of await files.lostAmong(schedules, timeMs)) {
       const text = `fetch the schedule of ${JSON.stringify(treeOf(file.text) || ".")} from the mirror`;
@@ -68,7 +68,7 @@ export class MirrorRepair {
   }
 
   /** A repair takes pins and snapshots from the newest manifest that reads, also in `found/`. */
-  private async keep(state: State): Promise<void> {
+  private async keep(state: MirrorState): Promise<void> {
     const { manifestName, manifest } = state;
     const { volume } = this.packs;
     const name = inHistory(volume, fetchedManifestName(manifestName));

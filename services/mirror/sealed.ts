@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { BlockKind, seal, unseal } from "../history/packs/block.js";
 import { sha256Of } from "../history/packs/bytes.js";
-import { encodeHeader, HEADER_BYTES, openHeader, volumeIdOf } from "../history/packs/envelope.js";
+import { encodePackHeader, HEADER_BYTES, openHeader, volumeIdOf } from "../history/packs/envelope.js";
 import type { PackKey } from "../history/packs/keys.js";
 import type { OperationId } from "../model/operation.js";
 import { BlockReader, MirrorDamagedError } from "./blocks.js";
@@ -28,7 +28,7 @@ export async function* sealed(
   name: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const header = encodeHeader(volumeId, nextOperation(), keys[0]);
+  const header = encodePackHeader(volumeId, nextOperation(), keys[0]);
   const key = openHeader(name, header, keys);
   const digest = createHash("sha256").update(name);
   let block = 0;

@@ -3,7 +3,7 @@ import { isPackDamage } from "../history/packs/failures.js";
 import { Serial } from "../model/serial.js";
 import { succeeded } from "../volume/volume.js";
 import type { MirrorDependencies } from "./dependencies.js";
-import { Fetching } from "./fetching.js";
+import { RepairFetcher } from "./repair-fetcher.js";
 import { fileOfPack } from "./state.js";
 
 /** A pack that the mirror could not replace is read again for a caller's sake only after this time. */
@@ -11,7 +11,7 @@ const PAUSE_MS = 60_000;
 
 /** Fetches packs for a replica that serves, one at a time. */
 export class SelfRepair {
-  private readonly fetching: Fetching;
+  private readonly fetching: RepairFetcher;
   private readonly fetches = new Serial();
   /** The names of packs in which a read has met damage. The manifest limits their number. */
   private readonly suspects = new Set<string>();
@@ -22,7 +22,7 @@ export class SelfRepair {
     private readonly dependencies: MirrorDependencies,
     private readonly onFetched: (place: string) => void,
   ) {
-    this.fetching = new Fetching(dependencies.archive.packs, dependencies.reader);
+    this.fetching = new RepairFetcher(dependencies.archive.packs, dependencies.reader);
   }
 
   suspect(name: string): void {
@@ -31,7 +31,7 @@ export class SelfRepair {
   }
 
   /** Fetches the suspects. One stays a suspect while the mirror is away. */
-  async tend(signal: AbortSignal): Promise<void> {
+  async repairSuspects(signal: AbortSignal): Promise<void> {
     for (const [name, timeMs] of this.triedMs) if (performance.now() - timeMs > PAUSE_MS) this.triedMs.delete(name);
     for (const name of [...this.suspects].filter((each) => !this.triedMs.has(each))) {
       this.triedMs.set(name, performance.now());
@@ -55,12 +55,13 @@ export class SelfRepair {
     const { pack } = await listed();
     if (!pack) return { result: "absent" };
     const fetched = await this.fetching
-      .mend(pack, () => incarnation.nextOperation(), signal)
+      .repair(pack, () => incarnation.nextOperation(), signal)
       .catch(async (error: unknown): Promise<Fetched> => {
         if (!isPackDamage(error) || (await listed()).pack) throw error;
         return { result: "absent" };
       });
-    const [{ place }, now] = [fileOfPack(pack), await listed()];
+    const { place } = fileOfPack(pack);
+    const now = await listed();
     if (now.pack && fetched.result === "fetched") this.onFetched(place);
     if (now.pack || fetched.result !== "fetched") return fetched;
     // Compaction has replaced it meanwhile, perhaps for a purge. Then it must not come back.

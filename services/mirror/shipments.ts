@@ -8,10 +8,10 @@ import { beatMs } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
-import type { State } from "./state.js";
+import type { MirrorState } from "./state.js";
 
 /** A state that the volume has had, on its way to the mirror. */
-export type Shipment = Pick<State, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
+export type Shipment = Pick<MirrorState, "manifestName" | "manifest" | "schedules" | "suspects" | "timeMs" | "endMs">;
 
 /** Brings about manifests that have all changes before one instant, and none after it. */
 export class Shipments {
@@ -36,7 +36,7 @@ export class Shipments {
     await history.upgrade(signal);
     const timeMs = await this.nowMs();
     let taken = history.manifests.known;
-    await history.snapshotting.instants.take({
+    await history.snapshotting.cuts.take({
       compact: () => history.pack(signal),
       use: (manifest) => {
         // The swap goes through only if this is still the manifest that counts.
@@ -56,7 +56,7 @@ export class Shipments {
     return { manifestName: name, manifest, schedules, suspects, timeMs, endMs: Math.max(timeMs, Date.now()) };
   }
 
-  private async filesIn(directory: string, names: RegExp): Promise<State["schedules"]> {
+  private async filesIn(directory: string, names: RegExp): Promise<MirrorState["schedules"]> {
     const { volume } = this.parts;
     const files = [];
     for (const leaf of ((await volume.list(volume.control(directory))) ?? []).sort()) {

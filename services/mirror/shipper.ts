@@ -6,24 +6,24 @@ import { ScheduleFiles } from "../jobs/schedule-files.js";
 import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { HISTORY_ROOT, openFormat } from "../storage/protocol/format.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import { AuditShipper } from "./audit-shipper.js";
-import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
-import { isBroken, objectsOf, readOwn } from "./files.js";
-import { Holdings } from "./holdings.js";
-import { Lineage, type Newest } from "./lineage.js";
+import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
+import { isBroken, looseObjectsOf, readOwn } from "./files.js";
+import { InventoryCache } from "./inventory-cache.js";
+import { MirrorLineage, type NewestState } from "./lineage.js";
 import { sealed } from "./sealed.js";
 import { type Shipment, Shipments } from "./shipments.js";
 import {
   encodeState,
-  essenceOf,
   fileOfPack,
   filesOf,
   type LooseObject,
   type MirrorFile,
+  type MirrorState,
   nameState,
-  ownerOf,
-  type State,
+  ownerOfKey,
+  stateDigestOf,
 } from "./state.js";
 
 /** How often a round begins again because compaction has replaced a file. What has arrived stays. */
@@ -66,11 +66,11 @@ export class Shipper {
   /** What the round under way, or the last one that failed, has yet to send. */
   pendingBytes = 0;
   sentBytes = 0;
-  newest: Newest | undefined;
-  readonly lineage: Lineage;
+  newest: NewestState | undefined;
+  readonly lineage: MirrorLineage;
   readonly audit: AuditShipper;
   private readonly shipments: Shipments;
-  private readonly holdings: Holdings;
+  private readonly holdings: InventoryCache;
   /** The keys of files that the volume has lost. They are read again only after `forget`. */
   private readonly lost = new Set<string>();
   /** By the name of their pack. */
@@ -80,9 +80,9 @@ export class Shipper {
     private readonly dependencies: MirrorDependencies,
     private readonly listener: ShipperListener,
   ) {
-    this.holdings = new Holdings(dependencies);
+    this.holdings = new InventoryCache(dependencies);
     this.shipments = new Shipments(dependencies);
-    this.lineage = new Lineage(dependencies, (key) => listener.harmed(`holds a foreign object, ${key}`));
+    this.lineage = new MirrorLineage(dependencies, (key) => listener.harmed(`holds a foreign object, ${key}`));
     this.audit = new AuditShipper(dependencies, (sizeBytes) => (this.sentBytes += sizeBytes));
   }
 
@@ -99,7 +99,7 @@ export class Shipper {
    * the newest state: all of them if `isThorough`. Throws MirrorStoreError, MirrorRefusedError and MirrorIncompleteError.
    */
   async ship(signal: AbortSignal, isThorough: boolean): Promise<number> {
-    await this.look(signal);
+    await this.isUnchanged(signal);
     await this.check(signal, isThorough);
     const shipment = await this.shipState(signal);
     await this.audit.ship(signal);
@@ -136,11 +136,11 @@ export class Shipper {
 
   private isShipped(shipment: Shipment): boolean {
     const state = this.newest?.state;
-    return state !== undefined && essenceOf(state) === essenceOf(shipment);
+    return state !== undefined && stateDigestOf(state) === stateDigestOf(shipment);
   }
 
   /** True if the mirror is as this replica has left it. */
-  private async look(signal: AbortSignal): Promise<boolean> {
+  private async isUnchanged(signal: AbortSignal): Promise<boolean> {
     const known = this.newest;
     const newest = await this.lineage.newest(known, signal);
     if (!newest) this.listener.empty();
@@ -162,7 +162,7 @@ export class Shipper {
     if (gone.length === 0) return;
     // What has taken one file has probably taken more.
     this.forget();
-    await this.look(signal);
+    await this.isUnchanged(signal);
     // Another replica may have shipped a later state meanwhile, and pruned this one.
     if (this.newest?.name.key !== known.name.key || !this.newest.state) return;
     if (gone.includes(known.name.key)) this.newest = { name: known.name, state: undefined };
@@ -172,7 +172,7 @@ export class Shipper {
   private async shipState(signal: AbortSignal): Promise<Shipment> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const shipment = (await this.shipments.present()) ?? (await this.shipments.take(signal));
-      if (await this.mendSchedules(shipment)) continue;
+      if (await this.repairSchedules(shipment)) continue;
       try {
         if (await this.shipOnce(shipment, signal)) return shipment;
       } catch (error) {
@@ -183,7 +183,7 @@ export class Shipper {
   }
 
   /** The loss of a schedule must not follow into the mirror. True if one was put back, so that `shipment` lacks it. */
-  private async mendSchedules({ schedules }: Shipment): Promise<boolean> {
+  private async repairSchedules({ schedules }: Shipment): Promise<boolean> {
     const state = this.newest?.state;
     if (!state) return false;
     const files = new ScheduleFiles(this.dependencies.volume);
@@ -205,7 +205,7 @@ export class Shipper {
     const lost = files.flatMap(({ key }) => (this.lost.has(key) || unread.has(key) ? key : []));
     if (this.isShipped(shipment) && lost.join() === this.newest?.state?.lost.join()) return true;
     // The transfer may have been long, or this replica frozen.
-    if (!(await this.look(signal))) return false;
+    if (!(await this.isUnchanged(signal))) return false;
     if ((this.newest?.name.epoch ?? 0) > numberOf(shipment.manifestName)) return false;
     // A power cut must not take back a manifest that the mirror has.
     await archive.manifests.durable();
@@ -218,8 +218,8 @@ export class Shipper {
     const format = await openFormat(volume);
     // A rebuild chooses for itself where the history lies.
     format.features = format.features.filter((each) => each !== HISTORY_ROOT);
-    const state: State = { ...shipment, ...name, format, objects, lost };
-    await this.lineage.offer(name.manifestName);
+    const state: MirrorState = { ...shipment, ...name, format, objects, lost };
+    await this.lineage.recordIntent(name.manifestName);
     if (await this.lineage.isOvertaken(name)) return false;
     const bytes = encodeState(state);
     await store.put(name.key, sealed(sealer, name.key, [bytes]), signal);
@@ -237,7 +237,7 @@ export class Shipper {
     lacking.sort((left, right) => left.sizeBytes - right.sizeBytes);
     this.pendingBytes = lacking.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     let isSwept = false;
-    await eachOf(lacking, PARALLEL, async (file) => {
+    await eachOf(lacking, TRANSFERS_PARALLEL, async (file) => {
       let sentBytes = 0;
       try {
         await this.send(file, signal, (sizeBytes) => {
@@ -261,7 +261,7 @@ export class Shipper {
     if (!name.endsWith(".heads")) return void this.lost.add(key);
     // Compaction builds a damaged table again from the packs.
     await archive.tables.note(new PackDamagedError(name, 0, "it does not match its digests"));
-    await history.maintain("repair of the store", signal, (run) => run.withRetries(() => run.tendTables()));
+    await history.maintain("repair of the store", signal, (run) => run.withRetries(() => run.maintainTables()));
     if (!(await this.counts(key))) throw new SweptError();
     this.lost.add(key);
   }
@@ -269,7 +269,7 @@ export class Shipper {
   /** Whether the present manifest still needs the file. */
   private async counts(key: string): Promise<boolean> {
     const { packs, heads = [] } = (await this.dependencies.archive.manifests.current()).manifest;
-    return [...packs, ...heads].some(({ name }) => name === ownerOf(key));
+    return [...packs, ...heads].some(({ name }) => name === ownerOfKey(key));
   }
 
   /** `unread` has the keys of damaged packs, whose objects are not known. */
@@ -279,7 +279,10 @@ export class Shipper {
     this.objects = new Map();
     for (const pack of packs.filter(({ looseBytes }) => looseBytes)) {
       try {
-        this.objects.set(pack.name, before.get(pack.name) ?? (await objectsOf(this.dependencies.archive.packs, pack)));
+        this.objects.set(
+          pack.name,
+          before.get(pack.name) ?? (await looseObjectsOf(this.dependencies.archive.packs, pack)),
+        );
       } catch (error) {
         if (!isPackDamage(error)) throw error;
         const { key } = fileOfPack(pack);

@@ -36,14 +36,14 @@ export interface LooseObject {
   readonly sha256: Uint8Array;
 }
 
-export interface State extends StateName {
+export interface MirrorState extends StateName {
   readonly format: Format;
   readonly manifest: Manifest;
   readonly objects: readonly LooseObject[];
   /** The files of the schedules of captures. `place` is a name below `.safefile/`. */
   readonly schedules: readonly { readonly place: string; readonly text: string }[];
   /** Likewise the marks of closed alarms. Version 0.4.0 neither writes nor reads them. */
-  readonly suspects?: State["schedules"] | undefined;
+  readonly suspects?: MirrorState["schedules"] | undefined;
   /** The keys of files that were damaged on the volume before they reached the mirror. */
   readonly lost: readonly string[];
 }
@@ -85,15 +85,15 @@ export const fileOfObject = ({ pack, name, sizeBytes, sha256 }: LooseObject): Mi
 });
 
 /** The name of the pack or head table that a key belongs to. The key of an object begins with that of its pack. */
-export const ownerOf = (key: string): string => key.split(/[/-]/)[1] ?? "";
+export const ownerOfKey = (key: string): string => key.split(/[/-]/)[1] ?? "";
 
-export const filesOf = ({ manifest, objects }: Pick<State, "manifest" | "objects">): MirrorFile[] => [
+export const filesOf = ({ manifest, objects }: Pick<MirrorState, "manifest" | "objects">): MirrorFile[] => [
   ...[...manifest.packs, ...(manifest.heads ?? [])].map(fileOfPack),
   ...objects.map(fileOfObject),
 ];
 
 /** Two states with the same essence rebuild to the same volume. Barriers, holds and marks come and go on an idle one. */
-export function essenceOf(state: Pick<State, "manifest" | "schedules" | "suspects">): string {
+export function stateDigestOf(state: Pick<MirrorState, "manifest" | "schedules" | "suspects">): string {
   const { manifest, schedules, suspects = [] } = state;
   const { packs, heads = [], policies, pins, snapshots = [] } = manifest;
   const files = [...packs, ...heads].map(({ name }) => name);
@@ -117,7 +117,15 @@ const Stored = z.object({
 });
 
 /** JSON. `format` and `manifest` have the texts of those files on the volume. */
-export function encodeState({ format, manifestName, manifest, objects, schedules, suspects, lost }: State): Buffer {
+export function encodeState({
+  format,
+  manifestName,
+  manifest,
+  objects,
+  schedules,
+  suspects,
+  lost,
+}: MirrorState): Buffer {
   const stored = {
     format: JSON.stringify(format),
     manifest: encodeManifest(manifestName, manifest).toString(),
@@ -130,7 +138,7 @@ export function encodeState({ format, manifestName, manifest, objects, schedules
 }
 
 /** Undefined for sound bytes that this version does not understand. Throws FormatError. */
-export function decodeState(name: StateName, bytes: Buffer): State | undefined {
+export function decodeState(name: StateName, bytes: Buffer): MirrorState | undefined {
   try {
     const stored = Stored.parse(JSON.parse(bytes.toString()));
     const format = checkFormat(stored.format);

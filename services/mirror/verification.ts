@@ -29,7 +29,7 @@ export type MirrorEvent =
   | { readonly summary: MirrorCounts };
 
 /** What can be done about damage. Each tells whether the mirror is sound there afterwards. */
-export interface Mending {
+export interface RepairActions {
   file(file: MirrorFile): Promise<boolean>;
   /** Puts a new state behind the newest one. */
   newest(): Promise<boolean>;
@@ -40,12 +40,12 @@ export interface Mending {
 /** Reads the mirror back against its digests: the newest state or all of them, their files, and the audit trail. */
 export class MirrorVerification {
   private readonly counts: MirrorCounts = { states: 0, files: 0, bytes: 0, bytesTotal: 0, repaired: 0, damaged: 0 };
-  private toldMs = Number.NEGATIVE_INFINITY;
+  private reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly dependencies: MirrorDependencies,
     /** Undefined for a dry run. */
-    private readonly mending: Mending | undefined,
+    private readonly repairActions: RepairActions | undefined,
     private readonly signal: AbortSignal,
   ) {}
 
@@ -62,8 +62,8 @@ export class MirrorVerification {
           if (!files.has(file.key)) files.set(file.key, { file, name });
         counts.states += 1;
       } catch (error) {
-        const mend = async (mending: Mending) => name === names[0] && (await mending.newest());
-        yield* this.found(name.key, error, name, mend);
+        const repair = async (repairActions: RepairActions) => name === names[0] && (await repairActions.newest());
+        yield* this.found(name.key, error, name, repair);
       }
       yield* this.progress();
     }
@@ -79,7 +79,7 @@ export class MirrorVerification {
           yield* this.progress();
         }
       } catch (error) {
-        yield* this.found(file.key, error, name, (mending) => mending.file(file));
+        yield* this.found(file.key, error, name, (repairActions) => repairActions.file(file));
       }
       counts.bytes = end;
       counts.files += 1;
@@ -103,7 +103,7 @@ export class MirrorVerification {
       const end = segment.pieces.reduce((most, { to }) => Math.max(most, to), 0);
       if (end > bytes.length) {
         const error = problem ?? new MirrorFileMissingError(`the piece of ${place} from byte ${bytes.length}`);
-        yield* this.found(place, error, undefined, (mending) => mending.segment(place, end));
+        yield* this.found(place, error, undefined, (repairActions) => repairActions.segment(place, end));
       }
       this.counts.files += 1;
       this.counts.bytes += bytes.length;
@@ -116,18 +116,22 @@ export class MirrorVerification {
     key: string,
     error: unknown,
     state: StateName | undefined,
-    mend: (mending: Mending) => Promise<boolean>,
+    repair: (repairActions: RepairActions) => Promise<boolean>,
   ): AsyncGenerator<MirrorEvent> {
     const isLocked = error instanceof PackRefusedError;
     if (!isOutOfReach(error)) throw error;
     const missing = error instanceof MirrorFileMissingError;
     // Expiry removes a state before its files.
     if (missing && state && !(await this.isKept(state))) return;
-    const repaired = this.mending !== undefined && (await mend(this.mending));
+    const repaired = this.repairActions !== undefined && (await repair(this.repairActions));
     this.counts[repaired ? "repaired" : "damaged"] += 1;
     const said = error instanceof MirrorFileUnreadableError ? error.why : error.message.replace(/^the pack /, "");
     const what = "what" in error ? `${key} is damaged: ${error.what}` : said;
-    const next = repaired ? " It was sent again." : this.mending && !isLocked ? " The volume has no copy of it." : "";
+    const next = repaired
+      ? " It was sent again."
+      : this.repairActions && !isLocked
+        ? " The volume has no copy of it."
+        : "";
     yield { finding: { key, missing, repaired, message: `${what}.${next}` } };
   }
 
@@ -136,8 +140,8 @@ export class MirrorVerification {
   }
 
   private *progress(): Generator<MirrorEvent> {
-    if (performance.now() - this.toldMs < PROGRESS_MS) return;
-    this.toldMs = performance.now();
+    if (performance.now() - this.reportedMs < PROGRESS_MS) return;
+    this.reportedMs = performance.now();
     yield { progress: { ...this.counts } };
   }
 }

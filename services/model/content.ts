@@ -1,5 +1,5 @@
+import type { Delta, RevisionId } from "./delta.js";
 import type { FileMetadata } from "./file-metadata.js";
-import type { Loan, RevisionId } from "./loan.js";
 import type { FilePath } from "./path.js";
 
 /** The CRC-32C of each block of an object, 4 bytes each. */
@@ -14,7 +14,7 @@ export interface ObjectBody {
   readonly packed?: { readonly path: FilePath; readonly revision: number };
   readonly sums?: BlockSums;
   /** Tells compaction which of the bytes it need not store again. */
-  readonly loan?: Loan;
+  readonly delta?: Delta;
 }
 
 /** What a file or a symbolic link holds at one revision: its bytes, or where they are stored, and its attributes. */
@@ -31,13 +31,13 @@ export interface Content extends FileMetadata {
   readonly body:
     | { readonly inline: Uint8Array }
     | ObjectBody
-    | { readonly own: Uint8Array; readonly loan: Loan; readonly of: RevisionId };
+    | { readonly own: Uint8Array; readonly delta: Delta; readonly of: RevisionId };
 }
 
 /** About how much memory the body of a content takes. */
 export function bytesInRecord({ body }: Content): number {
   if ("inline" in body) return body.inline.length;
-  return ("own" in body ? body.own.length : (body.sums?.crcs.length ?? 0)) + 64 * (body.loan?.runs.length ?? 0);
+  return ("own" in body ? body.own.length : (body.sums?.crcs.length ?? 0)) + 64 * (body.delta?.runs.length ?? 0);
 }
 
 /** A small buffer is mostly a view of Node's shared one of 64 KiB, or of a message, and keeps all of that in memory. */

@@ -1,11 +1,11 @@
 /** Parses a pattern of a .gitignore. A pattern may have any length, so the parser takes linear time, and pauses. */
-import { ANYTHING, CLASSES, choice, codeOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
+import { ANY_TEXT, CLASSES, choice, codePointOf, literal, ONE, SLASH, STAR, type Term } from "./glob-syntax.js";
 import { PATH_BYTES_MAX } from "./path-problem.js";
 
 const PAUSE_TOKENS = 10_000;
 /** Each character of a path uses up one term, before which `DIRECTORIES` and a star may stand. */
 const TERMS_MAX = 3 * (PATH_BYTES_MAX + 1);
-const DIRECTORIES = choice([], [ANYTHING, literal("/")]);
+const DIRECTORIES = choice([], [ANY_TEXT, literal("/")]);
 
 /** Returns undefined if the pattern matches no path. Only an anchored pattern crosses directories. */
 export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefined, Term[] | undefined> {
@@ -27,7 +27,7 @@ export function* termsOf(pattern: string, isAnchored: boolean): Generator<undefi
       yield;
     } else if (character) terms.push(token === "?" ? ONE : literal(character));
     else if (token === "*" || !isAnchored || !isWholeName) terms.push(STAR);
-    else if (next === undefined) terms.push(ANYTHING);
+    else if (next === undefined) terms.push(ANY_TEXT);
     else {
       if (terms.at(-1) !== DIRECTORIES) terms.push(DIRECTORIES);
       tokens.lastIndex += 1;
@@ -52,7 +52,7 @@ function* setAt(pattern: string, start: number): Generator<undefined, { term: Te
     if (!member) return undefined;
     if (name) classes.add(name);
     // In git, a backward range such as `a-Z` matches only its first character.
-    else ranges.set(codeOf(low), Math.max(ranges.get(codeOf(low)) ?? codeOf(low), codeOf(high)));
+    else ranges.set(codePointOf(low), Math.max(ranges.get(codePointOf(low)) ?? codePointOf(low), codePointOf(high)));
   }
   const end = members.lastIndex + 1;
   const names = [...classes];

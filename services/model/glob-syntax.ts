@@ -34,9 +34,9 @@ export const CLASSES: Readonly<Record<string, RegExp>> = {
   xdigit: /[a-fA-F0-9]/,
 };
 
-export const codeOf = (character: string): number => character.codePointAt(0) as number;
+export const codePointOf = (character: string): number => character.codePointAt(0) as number;
 export const literal = (character: string): Term => {
-  const wanted = codeOf(character);
+  const wanted = codePointOf(character);
   return { is: "character", fits: (code) => code === wanted, literal: wanted };
 };
 const text = (characters: Iterable<string>): Term[] => [...characters].map(literal);
@@ -47,9 +47,9 @@ const isSlash = (term: Term): boolean => term.is === "character" && term.literal
 
 export const ONE: Term = { is: "character", fits: (code) => code !== SLASH };
 const between = (low: number, high: number): Term => ({ is: "character", fits: (code) => low <= code && code <= high });
-const DIGIT = between(codeOf("0"), codeOf("9"));
+const DIGIT = between(codePointOf("0"), codePointOf("9"));
 export const STAR = repeat([ONE]);
-export const ANYTHING = repeat([{ is: "character", fits: () => true }]);
+export const ANY_TEXT = repeat([{ is: "character", fits: () => true }]);
 
 /** Throws GlobError. */
 export function parseGlob(glob: string): Sequence {
@@ -148,10 +148,10 @@ class Parser {
     const last = terms.at(-1);
     if (end - start < 2 || !isBorder(characters[start - 1]) || !isBorder(characters[end])) terms.push(STAR);
     else if (characters[end] === "/") {
-      terms.push(choice([], [ANYTHING, literal("/")]));
+      terms.push(choice([], [ANY_TEXT, literal("/")]));
       return end + 1;
-    } else if (last && isSlash(last)) terms.splice(-1, 1, choice([], [last, ANYTHING]));
-    else terms.push(ANYTHING);
+    } else if (last && isSlash(last)) terms.splice(-1, 1, choice([], [last, ANY_TEXT]));
+    else terms.push(ANY_TEXT);
     return end;
   }
 
@@ -186,7 +186,7 @@ class Parser {
     let at = start + Number(isNegated);
     const take = (): number => {
       at += characters[at] === "\\" ? 2 : 1;
-      return codeOf(characters[at - 1] as string);
+      return codePointOf(characters[at - 1] as string);
     };
     while (at < end) {
       const [whole, name = ""] = this.classAt(at) ?? [];
@@ -216,8 +216,9 @@ function rangeOf(inside: string): Sequence[] | undefined {
   const [, first, last] = /^(\d{1,9})\.\.(\d{1,9})$/.exec(inside) ?? /^([^.,])\.\.([^.,])$/u.exec(inside) ?? [];
   if (first === undefined || last === undefined) return undefined;
   const isNumber = /^\d+$/.test(first + last);
-  const bounds = [first, last].map(isNumber ? Number : codeOf);
-  const [low, high] = [Math.min(...bounds), Math.max(...bounds)];
+  const bounds = [first, last].map(isNumber ? Number : codePointOf);
+  const low = Math.min(...bounds);
+  const high = Math.max(...bounds);
   if (high - low >= RANGE_VALUES_MAX) throw new GlobError(`has a range of more than ${RANGE_VALUES_MAX} values`);
   if (!isNumber) return [[between(low, high)]];
   const width = /^0./.test(first) ? first.length : 0;
@@ -250,4 +251,4 @@ function withNegations(terms: Sequence): Sequence {
 
 /** A slash, or two stars with theirs. */
 const endsName = (term: Term): boolean =>
-  isSlash(term) || (term.is === "choice" && !!term.among[1]?.includes(ANYTHING));
+  isSlash(term) || (term.is === "choice" && !!term.among[1]?.includes(ANY_TEXT));

@@ -11,7 +11,7 @@ export const PART_CHANGES_MAX = 1_000;
 export const NAMED_CHANGES_MAX = 8_000;
 
 /** A range of the contents that came with the request. */
-export interface Sent {
+export interface SentRange {
   readonly from: "sent";
   readonly offset: number;
   readonly sizeBytes: number;
@@ -19,7 +19,7 @@ export interface Sent {
 }
 
 /** What another path holds before the transaction. It cannot change meanwhile. */
-export interface Held {
+export interface PathSource {
   readonly from: "held";
   readonly path: FilePath;
   readonly precondition: Precondition;
@@ -27,7 +27,11 @@ export interface Held {
 
 /** The change of one path in a large transaction. A DELETE also removes a directory. */
 export interface TreeIntent extends Omit<Intent, "source"> {
-  readonly source: Exclude<Source, { from: "bytes" | "upload" | "append" | "patch" }> | Sent | Held | undefined;
+  readonly source:
+    | Exclude<Source, { from: "bytes" | "upload" | "append" | "patch" }>
+    | SentRange
+    | PathSource
+    | undefined;
   /** It may replace an entry of another type. */
   readonly replacesType?: boolean | undefined;
   /** The intent for its new path makes this change, too. */
@@ -44,7 +48,7 @@ export interface TreeIntent extends Omit<Intent, "source"> {
 }
 
 /** A change of a file, or of a directory with all that is in it. Only under the lease is it known which. */
-export type Whole = { readonly path: FilePath; readonly precondition: Precondition } & (
+export type SubtreeIntent = { readonly path: FilePath; readonly precondition: Precondition } & (
   | { readonly action: "delete" }
   | {
       readonly action: "move" | "copy";
@@ -81,7 +85,7 @@ export interface Load {
 /** What a large transaction is asked to do. */
 export interface LargeChange {
   readonly intents: readonly TreeIntent[];
-  readonly wholes?: readonly Whole[];
+  readonly wholes?: readonly SubtreeIntent[];
   readonly checks?: readonly Check[];
   /** Besides those in `wholes`. */
   readonly specials?: readonly SpecialFile[];
@@ -92,8 +96,8 @@ export interface LargeChange {
   /** Given if the caller has counted these lists already. */
   readonly load?: Load;
   /** Reads a range of the contents that were sent. It may span several of them. */
-  read?(range: Pick<Sent, "offset" | "sizeBytes">): AsyncIterable<Uint8Array>;
+  read?(range: Pick<SentRange, "offset" | "sizeBytes">): AsyncIterable<Uint8Array>;
   /** Throws unless the caller may do this to all that is in a directory. */
-  onDirectory?(whole: Whole): void;
+  onDirectory?(whole: SubtreeIntent): void;
   onProgress?(progress: LargeProgress): void;
 }

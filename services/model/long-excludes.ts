@@ -23,7 +23,7 @@ export const withoutLongLists = (exclude: readonly string[]): string[] =>
   exclude.map((entry) => (longListOf(entry) ? withBody(entry, EARLIER) : entry));
 
 /** The size of a part of the manifest as JSON, without its long lists. */
-export const storedBytesOf = (value: object): number =>
+export const bytesWithoutLongLists = (value: object): number =>
   Buffer.byteLength(JSON.stringify(value, (key, each) => (key === "exclude" ? withoutLongLists(each) : each)));
 
 type Holders = { readonly [Key in "snapshots" | "captures"]?: readonly Excluding[] | undefined };

@@ -11,18 +11,18 @@ export function withMoveEnds(
   intents: readonly Pick<Intent, "movedFrom" | "source">[],
   changes: PathChange[],
 ): PathChange[] {
-  let places: Map<FilePath, number> | undefined;
+  let positions: Map<FilePath, number> | undefined;
   for (const [at, intent] of intents.entries()) {
     const source = sourceOf(intent);
     if (!source) continue;
-    places ??= new Map(changes.map(({ path }, place) => [path, place]));
+    positions ??= new Map(changes.map(({ path }, position) => [path, position]));
     const { path, depth } = source;
     const target = changes[at]!;
     // A move in batches removes a directory in a later operation than the one that makes its successor.
-    const place = places.get(path) ?? -1;
-    const left = changes[place];
+    const position = positions.get(path) ?? -1;
+    const left = changes[position];
     changes[at] = { ...target, movedFrom: { path, revision: left ? left.revision - 1 : 0, depth } };
-    if (left) changes[place] = { ...left, movedTo: { path: target.path, revision: target.revision, depth } };
+    if (left) changes[position] = { ...left, movedTo: { path: target.path, revision: target.revision, depth } };
   }
   return changes;
 }

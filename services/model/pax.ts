@@ -38,7 +38,7 @@ const latin1Of = (bytes: Uint8Array): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 
 /** Yields each key with its value. It ends with undefined when the bytes are not records. */
-export function* recordsIn(bytes: Buffer): Generator<[key: string, value: Buffer] | undefined> {
+export function* paxRecordsIn(bytes: Buffer): Generator<[key: string, value: Buffer] | undefined> {
   // Some programs fill the header with zeros.
   for (let at = 0; at < bytes.length && bytes[at] !== 0; ) {
     const [prefix] = /^[ \t]*\d+[ \t]+/.exec(bytes.toString("latin1", at, at + 32)) ?? [];

@@ -94,7 +94,7 @@ export interface OperationRecord {
   /** Set in the receipt of a large transaction. `changes` is then one part of its changes, without their contents. */
   readonly large?: ReceiptPart | undefined;
   /** Set in all records of a group: its last operation, whose staged name decides for all. */
-  readonly carrier?: OperationId | undefined;
+  readonly leader?: OperationId | undefined;
 }
 
 /** Orders changes of one path, oldest first. The changes of a group share an epoch. */

@@ -24,7 +24,8 @@ export const pointsMaxOf = (keep: Keep | undefined): number =>
 export function keptBy<Point extends { readonly timeMs: number }>(keep: Keep, points: readonly Point[]): Set<Point> {
   const kept = new Set<Point>();
   for (const rule of KEEP_RULES) {
-    let [left, period] = [keep[rule], Number.NaN];
+    let left = keep[rule];
+    let period = Number.NaN;
     for (let at = points.length - 1; at >= 0 && left > 0; at--) {
       const point = points[at] as Point;
       const own = PERIODS[rule](point.timeMs, at);

@@ -43,7 +43,7 @@ export interface Losses {
 }
 
 /** What has raised an alarm. */
-export interface Finding extends Losses {
+export interface AlarmFinding extends Losses {
   readonly isGone: boolean;
   readonly captureId: string;
   readonly timeMs: number;
@@ -51,15 +51,15 @@ export interface Finding extends Losses {
 
 export type Role =
   | { readonly is: "restore point" }
-  /** capture/alarms/precautions.ts has its life. Only version 0.4.0 uses `isOver`. */
+  /** capture/alarms/provisional-snapshots.ts has its life. Only version 0.4.0 uses `isOver`. */
   | { readonly is: "precaution"; readonly isOver?: boolean | undefined }
   /** An open alarm keeps it. The one with `finding` is the one to go back to. */
-  | { readonly is: "good state"; readonly incident: string; readonly finding?: Finding | undefined };
+  | { readonly is: "good state"; readonly incident: string; readonly finding?: AlarmFinding | undefined };
 
 export interface OpenAlarm {
   readonly good: Snapshot;
   readonly incident: string;
-  readonly finding: Finding;
+  readonly finding: AlarmFinding;
 }
 
 export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
@@ -69,7 +69,7 @@ export const openAlarmsIn = (snapshots: readonly Snapshot[]): OpenAlarm[] =>
   });
 
 /** The command that goes back to the good state of an alarm. */
-export function cureOf({ path, name }: Snapshot): string {
+export function restoreCommandOf({ path, name }: Snapshot): string {
   const word = shellWord(path.startsWith("-") ? `./${path}` : path || ".");
   return `safefile restore ${word} --tree --snapshot ${name} --delete-extra --keep-times`;
 }

@@ -1,5 +1,5 @@
 /** Counts what each caller has under way. */
-export class Tally {
+export class CallerTally {
   total = 0;
   private readonly counts = new Map<string, number>();
 

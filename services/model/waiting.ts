@@ -1,7 +1,7 @@
 /** The ways to wait and to try again. All use the global timers and the clock, which tests and the simulation replace. */
 
 /** How long `until` and `retry` go on. The first attempt is always made, and none is cut short. */
-export interface Patience {
+export interface RetryLimits {
   readonly attemptsMax?: number;
   /** The first attempt that ends after this time is the last. */
   readonly msMax?: number;
@@ -13,7 +13,7 @@ export interface Patience {
   readonly ref?: boolean;
 }
 
-type Look<T> = (attempt: number) => T | undefined | false | Promise<T | undefined | false>;
+type Poll<T> = (attempt: number) => T | undefined | false | Promise<T | undefined | false>;
 
 /** Resolves to true after `ms`, or to false as soon as `signal` is aborted. */
 export async function pause(ms: number, signal?: AbortSignal, ref = true): Promise<boolean> {
@@ -21,21 +21,21 @@ export async function pause(ms: number, signal?: AbortSignal, ref = true): Promi
   return !signal?.aborted;
 }
 
-/** Calls `look` until it finds something other than undefined or false. Undefined when the patience has ended. */
-export function until<T>(patience: Patience & { attemptsMax?: never; msMax?: never }, look: Look<T>): Promise<T>;
-export function until<T>(patience: Patience, look: Look<T>): Promise<T | undefined>;
-export async function until<T>(patience: Patience, look: Look<T>): Promise<T | undefined> {
+/** Calls `poll` until it finds something other than undefined or false. Undefined when the patience has ended. */
+export function until<T>(retryLimits: RetryLimits & { attemptsMax?: never; msMax?: never }, poll: Poll<T>): Promise<T>;
+export function until<T>(retryLimits: RetryLimits, poll: Poll<T>): Promise<T | undefined>;
+export async function until<T>(retryLimits: RetryLimits, poll: Poll<T>): Promise<T | undefined> {
   const beganMs = performance.now();
   for (let attempt = 1; ; attempt++) {
-    const found = await look(attempt);
+    const found = await poll(attempt);
     if (found !== undefined && found !== false) return found;
-    if (!(await goesOn(patience, attempt, beganMs))) return undefined;
+    if (!(await goesOn(retryLimits, attempt, beganMs))) return undefined;
   }
 }
 
 /** Repeats `call` after each error that `mayPass`. Throws the last error when the patience has ended. */
 export async function retry<T>(
-  patience: Patience,
+  retryLimits: RetryLimits,
   mayPass: (error: unknown, attempt: number) => boolean | Promise<boolean>,
   call: (attempt: number) => Promise<T>,
 ): Promise<T> {
@@ -44,12 +44,12 @@ export async function retry<T>(
     try {
       return await call(attempt);
     } catch (error) {
-      if (!(await mayPass(error, attempt)) || !(await goesOn(patience, attempt, beganMs))) throw error;
+      if (!(await mayPass(error, attempt)) || !(await goesOn(retryLimits, attempt, beganMs))) throw error;
     }
 }
 
-async function goesOn(patience: Patience, attempt: number, beganMs: number): Promise<boolean> {
-  const { attemptsMax = Infinity, msMax = Infinity, pauseMs = 0, signal, ref } = patience;
+async function goesOn(retryLimits: RetryLimits, attempt: number, beganMs: number): Promise<boolean> {
+  const { attemptsMax = Infinity, msMax = Infinity, pauseMs = 0, signal, ref } = retryLimits;
   if (attempt >= attemptsMax || performance.now() - beganMs >= msMax) return false;
   const ms = typeof pauseMs === "number" ? pauseMs : pauseMs(attempt);
   if (ms > 0) await pause(ms, signal, ref);

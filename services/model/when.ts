@@ -34,7 +34,8 @@ export function durationOf(text: string): number | undefined {
   // A capital M is months to many programs.
   if (/M(?![a-zA-Z])/.test(text)) return undefined;
   const plain = text.trim().toLowerCase();
-  let [ms, length] = [0, 0];
+  let ms = 0;
+  let length = 0;
   for (const [part, number, name] of plain.matchAll(PART)) {
     const unit = UNITS.get(name!);
     if (!unit) return undefined;

@@ -8,7 +8,8 @@ import { FeatureSet_FieldPresence } from "@bufbuild/protobuf/wkt";
 
 const SCRATCH_BYTES = 64 * 1024;
 const VARINT_BYTES_MAX = 10;
-const [VARINT, DELIMITED] = [0, 2];
+const VARINT = 0;
+const DELIMITED = 2;
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
 const usual = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -121,7 +122,8 @@ function fieldWriter(field: DescField): Write {
   if (field.fieldKind === "list")
     return field.packed ? tagged(number, AS_BYTES, delimited(each(valueWriter(field)))) : each(tagged(number, field));
   if (field.fieldKind !== "map") return tagged(number, field);
-  const [key, value] = [tagged(1, { scalar: field.mapKey }), tagged(2, field)];
+  const key = tagged(1, { scalar: field.mapKey });
+  const value = tagged(2, field);
   const entry = (pair: [never, never]) => {
     key(pair[0]);
     value(pair[1]);

@@ -28,15 +28,15 @@ export async function remakeOldBaton(volume: Volume, records: Records, path: Fil
 
 /** The baton as the record with the highest epoch has left it. An open one is resolved by the next writer, as ever. */
 function batonOf(records: Records, path: FilePath, isClosed: IsClosed): Baton {
-  const place = { hash: pathHash(path), isFormat2: true } as const;
+  const location = { hash: pathHash(path), isFormat2: true } as const;
   const packed = records.packs.paths.get(path)?.head;
   const [newest] = records.unpackedOf(path).sort((left, right) => right.epoch - left.epoch);
   const finished = (last = NO_OPERATION): Baton => {
-    return { ...place, epoch: records.epochOf(path) + EPOCH_MARGIN, owner: last, last };
+    return { ...location, epoch: records.epochOf(path) + EPOCH_MARGIN, owner: last, last };
   };
   if (!newest || newest.epoch <= (packed?.epoch ?? 0)) return finished(packed?.operation);
   if (records.isAborted(newest.operation)) return finished(newest.baseOperation);
   // No margin here: to a replay, a higher epoch would prove that this operation was stopped.
-  const open = { ...place, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
+  const open = { ...location, epoch: newest.epoch, owner: newest.operation, last: newest.baseOperation };
   return isClosed(open) ? finished(newest.operation) : open;
 }

@@ -3,15 +3,15 @@ import { isOperationId, NO_OPERATION, type OperationId } from "../model/operatio
 import type { PathHash } from "../model/path.js";
 import {
   type Baton,
+  type BatonLocation,
   batonDirectory,
   batonName,
   isPathHash,
   newestBaton,
-  type Place,
   shardOf,
   shardsAmong,
 } from "../storage/protocol/baton.js";
-import { BatonFiles, type BatonLayout, type Claiming, claimed, LOOKS_MAX } from "../storage/protocol/baton-files.js";
+import { BatonFiles, type BatonLayout, type Claiming, claimed, LISTINGS_MAX } from "../storage/protocol/baton-files.js";
 import type { Disk } from "../volume/disk.js";
 import { codeOf, type Name, succeeded, unless } from "../volume/volume.js";
 
@@ -38,13 +38,13 @@ export class Format2Batons implements BatonLayout {
     this.files = new BatonFiles(disk);
   }
 
-  placeOf(hash: PathHash): Place {
+  locationOf(hash: PathHash): BatonLocation {
     return { hash, isFormat2: true };
   }
 
   /** As `BatonFiles.take`. A path without a baton gets its first one, from a file that is named after `maker`. */
   async take(hash: PathHash, maker: () => OperationId, claim: Claiming): Promise<Baton | undefined> {
-    const seen = await this.look(hash);
+    const seen = await this.probe(hash);
     const wanted = await claim(seen ?? firstBaton(hash));
     if (!wanted) return undefined;
     if (seen) return await this.files.takeSeen(seen, wanted);
@@ -53,17 +53,17 @@ export class Format2Batons implements BatonLayout {
   }
 
   /** Undefined proves nothing: none was made yet, or a rename is under way. */
-  async look(hash: PathHash): Promise<Baton | undefined> {
-    for (let look = 1; ; look++) {
+  async probe(hash: PathHash): Promise<Baton | undefined> {
+    for (let attempt = 1; ; attempt++) {
       const names = (await this.disk.list(this.disk.control(directoryOf(hash)))) ?? [];
-      const baton = newestBaton(this.placeOf(hash), names);
+      const baton = newestBaton(this.locationOf(hash), names);
       // `.born` says that there is a baton, so this listing most likely ran beside its rename.
-      if (baton || look === LOOKS_MAX || !names.includes(`${hash}.born`)) return baton;
+      if (baton || attempt === LISTINGS_MAX || !names.includes(`${hash}.born`)) return baton;
     }
   }
 
   async inList(hash: PathHash, names: readonly string[]) {
-    return newestBaton(this.placeOf(hash), names) ?? (names.includes(`${hash}.born`) ? undefined : "none");
+    return newestBaton(this.locationOf(hash), names) ?? (names.includes(`${hash}.born`) ? undefined : "none");
   }
 
   async *below(shard: string): AsyncGenerator<Baton> {
@@ -74,7 +74,7 @@ export class Format2Batons implements BatonLayout {
 
   absent(): undefined {}
 
-  mend(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void> {
+  repair(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void> {
     return seen ? this.keepBorn(hash) : this.createAgain(maker(), hash);
   }
 
@@ -84,7 +84,7 @@ export class Format2Batons implements BatonLayout {
     const found: Baton[] = [];
     for (const hash of new Set(names.map((name) => name.slice(0, name.indexOf("."))).filter(isPathHash))) {
       // The listing may have run beside a rename.
-      const baton = newestBaton(this.placeOf(hash), names) ?? (await this.look(hash));
+      const baton = newestBaton(this.locationOf(hash), names) ?? (await this.probe(hash));
       if (baton) found.push(baton);
     }
     return found;
@@ -98,7 +98,8 @@ export class Format2Batons implements BatonLayout {
   async createFirst(operation: OperationId, hash: PathHash, first = firstBaton(hash)): Promise<boolean> {
     const { disk } = this;
     const name = birthName(operation, hash);
-    const [own, born] = [disk.control(name), disk.control(bornName(hash))];
+    const own = disk.control(name);
+    const born = disk.control(bornName(hash));
     await this.makeDirectories(hash);
     if (!(await disk.stat(born))) {
       await this.createOnce(own, name, disk.kind === "network");
@@ -117,11 +118,11 @@ export class Format2Batons implements BatonLayout {
   private async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
     const { disk } = this;
     await this.createFirst(operation, hash);
-    if (await this.look(hash)) return;
+    if (await this.probe(hash)) return;
     const moved = `${birthName(operation, hash)}.lost`;
     if (!(await this.rename(bornName(hash), moved))) return;
     // Another replica may have created a baton between the look and the rename: then `.born` is put back.
-    if (await this.look(hash))
+    if (await this.probe(hash))
       await succeeded(() => disk.link(disk.control(moved), disk.control(bornName(hash))), ["EEXIST"]);
     await disk.unlink(disk.control(moved));
   }
@@ -146,7 +147,7 @@ export class Format2Batons implements BatonLayout {
     const born = disk.control(bornName(hash));
     await succeeded(() => disk.link(single, born), ["EEXIST", "ENOENT"]);
     // Where a file system does not keep the order of names, a power cut may bring back the file of a baton that exists.
-    if (await this.look(hash)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
+    if (await this.probe(hash)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
     await this.createFirst(operation, hash);
     if ((await disk.readSmall(born)) !== `births/${name}`) await succeeded(() => disk.unlink(single), ["ENOENT"]);
   }

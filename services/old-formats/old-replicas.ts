@@ -6,7 +6,7 @@ import type { Host } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
 /** The pause between two looks while a start waits to learn whether a replica is dead. */
-const LOOK_MS = 200;
+const POLL_MS = 200;
 
 export class OldReplicaError extends Error {
   constructor(incarnation: IncarnationId, host: string, pid: number) {
@@ -32,15 +32,15 @@ export class OldReplicas {
 
   /** Throws OldReplicaError if one runs. Of one that may just have died, it waits until its silence shows that. */
   async assertNone(): Promise<void> {
-    await until({ msMax: this.deadMs, pauseMs: LOOK_MS }, async () => {
-      const found = await this.look();
+    await until({ msMax: this.deadMs, pauseMs: POLL_MS }, async () => {
+      const found = await this.poll();
       if (found instanceof OldReplicaError) throw found;
       return found === "none";
     });
   }
 
   /** `unsure`: one has a recent heartbeat, and has shown no other sign of life. */
-  async look(): Promise<OldReplicaError | "unsure" | "none"> {
+  async poll(): Promise<OldReplicaError | "unsure" | "none"> {
     let found: "unsure" | "none" = "none";
     for (const incarnation of await membersOf(this.volume)) {
       const identity = await identityOf(this.volume, incarnation);

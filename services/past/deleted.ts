@@ -9,10 +9,10 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, type Obstacle } from "./directory-merge.js";
+import { isObstacle, type Node, type WalkObstacle } from "./directory-merge.js";
 import { FoundDirectories } from "./found-directories.js";
 import { ignoreUnknown } from "./past-tree.js";
-import { placeIn, type TreeWalk } from "./tree-walk.js";
+import { positionIn, type TreeWalk } from "./tree-walk.js";
 
 /** A page may end after so many live paths. */
 const WALKED_MAX = 256;
@@ -26,7 +26,7 @@ export interface Deleted {
 }
 
 /** A path that the caller may read and that was looked at, so that a page may end behind it. */
-export interface Looked {
+export interface ScannedPath {
   readonly path: FilePath;
   readonly deleted: Deleted | undefined;
 }
@@ -43,33 +43,33 @@ export class DeletedPaths {
   ) {}
 
   /** Goes on behind the path `after`. */
-  async *looks(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<Looked> {
+  async *scan(isRecursive: boolean, after: FilePath | undefined): AsyncGenerator<ScannedPath> {
     const top = await this.walk.nodeAt(this.walk.tree);
     if (!top.hasBelow) {
-      const [own] = await this.lookAt(this.readable([top]));
+      const [own] = await this.probeOne(this.readable([top]));
       if (!top.live && !own?.deleted) throw new PathNotFoundError({ path: top.path });
       if (own && own.deleted?.type !== "directory") yield own;
       return;
     }
-    const place = after === undefined ? [] : placeIn(top.path, Buffer.from(isRecursive ? `${after}/` : after));
-    const runs = this.walk.below(top, place, ({ hasBelow }) => isRecursive && hasBelow);
+    const position = after === undefined ? [] : positionIn(top.path, Buffer.from(isRecursive ? `${after}/` : after));
+    const runs = this.walk.below(top, position, ({ hasBelow }) => isRecursive && hasBelow);
     for await (const walked of rebatched(runs, WALKED_MAX)) {
       const nodes = this.readable(walked).filter(({ live }, at, all) => !live || at === all.length - 1);
-      for await (const batch of rebatched([nodes], BATCH)) yield* await this.lookAt(batch);
+      for await (const batch of rebatched([nodes], BATCH)) yield* await this.probeOne(batch);
     }
   }
 
-  private readable(found: readonly (Node | Obstacle)[]): Node[] {
+  private readable(found: readonly (Node | WalkObstacle)[]): Node[] {
     return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
   }
 
-  private async lookAt(nodes: readonly Node[]): Promise<Looked[]> {
+  private async probeOne(nodes: readonly Node[]): Promise<ScannedPath[]> {
     const gone = nodes.flatMap(({ path, live }) => (live ? [] : (path as FilePath)));
     // After a failure each path reads its own records.
     const changes = await this.newestChanges(gone).catch(() => undefined);
     // A file may have been made since its directory was read.
     const lives = await new FoundDirectories(this.parts).entriesAt(gone).catch(ignoreUnknown);
-    const looks = nodes.map(async ({ path: name, live, hasBelow }) => {
+    const probes = nodes.map(async ({ path: name, live, hasBelow }) => {
       const path = name as FilePath;
       if (live || lives?.get(path)) return { path, deleted: undefined };
       // Damage to the records of one path must not hide the others. A read of its revisions names the damage.
@@ -79,7 +79,7 @@ export class DeletedPaths {
       });
       return { path, deleted };
     });
-    return await allOf(looks);
+    return await allOf(probes);
   }
 
   /** The head of each path and, if that is a deletion, the change before it. An answer may be missing. */

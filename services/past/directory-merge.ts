@@ -1,5 +1,5 @@
 /** Merges the live entries of one directory with those that history has in it. Each walk of the past does this. */
-import { keyOf, type Row } from "../history/heads/entry.js";
+import { type HeadRow, headKeyOf } from "../history/heads/entry.js";
 import { byText, yieldIfDue } from "../model/event-loop.js";
 import type { FilePath } from "../model/path.js";
 import type { EntryType } from "../volume/volume.js";
@@ -15,11 +15,11 @@ export interface Node {
   /** Whether the path itself may have revisions. */
   readonly isManaged: boolean;
   /** Its row of the head tables, if the walk has come by one. */
-  readonly row?: Row | undefined;
+  readonly row?: HeadRow | undefined;
 }
 
 /** A part of the tree that no walk can enter. */
-export interface Obstacle {
+export interface WalkObstacle {
   /** For people. */
   readonly path: string;
   /** Follows the path in a sentence. */
@@ -30,7 +30,7 @@ export interface Obstacle {
   readonly error?: unknown;
 }
 
-export const isObstacle = (found: Node | Obstacle): found is Obstacle => "why" in found;
+export const isObstacle = (found: Node | WalkObstacle): found is WalkObstacle => "why" in found;
 
 export const pathOf = ({ path }: Node): FilePath => path as FilePath;
 
@@ -47,14 +47,15 @@ export const liveNode = (path: FilePath, live: EntryType): Node => ({
  * for more before the caller has taken all that could be merged.
  */
 export async function* mergeDirectory(
-  lives: AsyncIterator<readonly (Node | Obstacle)[]> | undefined,
+  lives: AsyncIterator<readonly (Node | WalkObstacle)[]> | undefined,
   knowns: AsyncIterator<readonly KnownEntry[]> | undefined,
-): AsyncGenerator<(Node | Obstacle)[]> {
-  const [live, known] = [new Cursor(lives), new Cursor(knowns)];
+): AsyncGenerator<(Node | WalkObstacle)[]> {
+  const live = new Cursor(lives);
+  const known = new Cursor(knowns);
   for (;;) {
     await live.fill();
     await known.fill();
-    const run: (Node | Obstacle)[] = [];
+    const run: (Node | WalkObstacle)[] = [];
     while (!live.needsFill && !known.needsFill && (live.item || known.item)) {
       const order = !live.item ? 1 : !known.item ? -1 : compare(live.item, known.item);
       const found = order <= 0 ? live.take() : undefined;
@@ -66,10 +67,10 @@ export async function* mergeDirectory(
   }
 }
 
-const compare = ({ path }: Node | Obstacle, known: KnownEntry): number =>
-  path === known.path ? 0 : byText(keyOf(path), known.key);
+const compare = ({ path }: Node | WalkObstacle, known: KnownEntry): number =>
+  path === known.path ? 0 : byText(headKeyOf(path), known.key);
 
-function joined(found: Node | Obstacle | undefined, { path, hasBelow, isManaged, row }: KnownEntry): Node {
+function joined(found: Node | WalkObstacle | undefined, { path, hasBelow, isManaged, row }: KnownEntry): Node {
   return { path, live: found && !isObstacle(found) ? found.live : undefined, hasBelow, isManaged, row };
 }
 

@@ -23,7 +23,7 @@ export class FoundDirectories {
 
   /** Undefined for nothing; otherwise an entry of any type. */
   at(path: FilePath): Promise<FileInfo | undefined> {
-    const found = this.found.get(path) ?? this.look(path);
+    const found = this.found.get(path) ?? this.statOf(path);
     this.found.set(path, found);
     return found;
   }
@@ -43,7 +43,7 @@ export class FoundDirectories {
     return new Map(possible.map((path, at) => [path, lives[at]]));
   }
 
-  private async look(path: FilePath): Promise<FileInfo | undefined> {
+  private async statOf(path: FilePath): Promise<FileInfo | undefined> {
     return (await this.isThere(parentOf(path))) ? (await this.peekAll([path]))[0] : undefined;
   }
 

@@ -11,7 +11,7 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly mtimeNs?: bigint | undefined;
   /** The operation whose record holds the revision of a file. */
   readonly operation?: RevisionInfo["operation"];
-  /** Set for a file that has no revision and is still at its path; see `stampOf`. */
+  /** Set for a file that has no revision and is still at its path; see `liveStampOf`. */
   readonly stamp?: string;
   /** Those of a directory, where a record has them. */
   readonly rights?: StoredRights;

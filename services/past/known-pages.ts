@@ -1,5 +1,5 @@
 /** Reads the paths that have revisions in pages, each path with its row of the head tables. */
-import { byKey, keyOf, pathOfKey, type Row } from "../history/heads/entry.js";
+import { byKey, type HeadRow, headKeyOf, pathOfKey } from "../history/heads/entry.js";
 import type { Archive } from "../history/store/archive.js";
 import type { FilePath } from "../model/path.js";
 import type { PastParts } from "./dependencies.js";
@@ -8,11 +8,11 @@ import type { PastParts } from "./dependencies.js";
 const PATHS_BESIDE_DAMAGE = 25_000;
 
 export interface KnownPath {
-  /** As in `Row`. */
+  /** As in `HeadRow`. */
   readonly key: string;
   readonly path: FilePath;
   /** Undefined if no change of the path is packed. */
-  readonly row?: Row | undefined;
+  readonly row?: HeadRow | undefined;
 }
 
 export interface KnownPage {
@@ -34,7 +34,7 @@ export async function packedPager(archive: Archive, tree: FilePath | ""): Promis
 export async function managedPager({ archive, managed }: PastParts, tree: FilePath | ""): Promise<Pager> {
   const indexedAfter = await managed.pager(tree, { withPacked: false });
   return async (after, count) => {
-    const paths = (await indexedAfter(after, count)).map((path) => ({ key: keyOf(path), path }));
+    const paths = (await indexedAfter(after, count)).map((path) => ({ key: headKeyOf(path), path }));
     const indexed = { paths, isLast: paths.length < count };
     // The tables come after Redis: a path that has left Redis meanwhile was packed before.
     await archive.refresh();
@@ -44,7 +44,7 @@ export async function managedPager({ archive, managed }: PastParts, tree: FilePa
 
 /** Keeps all rows of the leaves that it has unpacked, so that the next page does not unpack them again. */
 function packedPage(archive: Archive, tree: string, after: string, count: number): Promise<KnownPage> {
-  return archive.steadily(async (manifest) => {
+  return archive.withManifestRetry(async (manifest) => {
     const paths: KnownPath[] = [];
     for await (const rows of archive.tables.rowsWithin(manifest, tree, after)) {
       const isSound = manifest.heads && archive.tables.damageIn(manifest).length === 0;

@@ -1,4 +1,4 @@
-import { keyOf, pathOfKey } from "../history/heads/entry.js";
+import { headKeyOf, pathOfKey } from "../history/heads/entry.js";
 import type { FilePath } from "../model/path.js";
 import { firstIndex } from "../model/search.js";
 import type { KnownPage, KnownPath, Pager } from "./known-pages.js";
@@ -10,7 +10,7 @@ const WINDOWS_MAX = 4;
 /** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
 const RUN_ENTRIES = 256;
 /** Hardly a name begins with this character, so a search from it passes over a whole directory. */
-const LAST = keyOf("\u{10ffff}");
+const LAST = headKeyOf("\u{10ffff}");
 const END = { key: "", path: "" as FilePath };
 
 /** The page that follows the key `after`. */
@@ -39,7 +39,7 @@ export class KnownPaths {
   constructor(private readonly openPager: () => Promise<Pager>) {}
 
   async hasBelow(path: string): Promise<boolean> {
-    const prefix = `${keyOf(path)}/`;
+    const prefix = `${headKeyOf(path)}/`;
     return (await this.following(prefix)).key.startsWith(prefix);
   }
 
@@ -51,11 +51,11 @@ export class KnownPaths {
 
   /** The entries of `directory` behind the name `after`, in the byte order of their names. */
   async *entriesIn(directory: string, after: Buffer): AsyncGenerator<KnownEntry[]> {
-    const prefix = directory === "" ? "" : `${keyOf(directory)}/`;
+    const prefix = directory === "" ? "" : `${headKeyOf(directory)}/`;
     const run: KnownEntry[] = [];
     let lastKey = prefix + after.toString("latin1");
     // The name of a live entry need not be UTF-8. Its part before the first such byte sorts no later.
-    for (let position = prefix + keyOf(after.toString().split("\ufffd", 1)[0]!); ; ) {
+    for (let position = prefix + headKeyOf(after.toString().split("\ufffd", 1)[0]!); ; ) {
       let next = this.cached(position);
       // A walk enters the directories of the run before the next read, while their paths are still in a window.
       if (run.length >= (next ? RUN_ENTRIES : 1)) yield run.splice(0);

@@ -6,11 +6,11 @@ import { isStale } from "../volume/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
 /** Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back. */
-export const stampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
+export const liveStampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
 
 const hasStamp = (stat: Stat, stamp: string): boolean =>
   // Losing its last name sets the change time of an open file, too.
-  stat.links === 0 ? stamp.startsWith(outsideEtagOf(stat)) : stamp === stampOf(outsideEtagOf(stat), stat.ctimeNs);
+  stat.links === 0 ? stamp.startsWith(outsideEtagOf(stat)) : stamp === liveStampOf(outsideEtagOf(stat), stat.ctimeNs);
 
 /** The attributes and bytes of a file, or the target of a link, that has no revision. Throws `changed()` once it no longer has `stamp`. */
 export async function liveFile(volume: Volume, path: FilePath, stamp: string, changed: () => Error) {

@@ -16,7 +16,7 @@ const PAGE = 500;
  */
 export class ManagedPaths {
   constructor(
-    private readonly index: Pick<Index, "changes" | "missing" | "paths" | "patiently">,
+    private readonly index: Pick<Index, "changes" | "missing" | "paths" | "withRetries">,
     private readonly tails: Pick<Tails, "paths">,
     private readonly revisions: Pick<Revisions, "head">,
   ) {}
@@ -80,7 +80,7 @@ export class ManagedPaths {
 
   /** Identifies the present index: it changes with each rebuild and each restart of Redis. */
   private building(): Promise<FeedPosition> {
-    return this.index.patiently(async () => {
+    return this.index.withRetries(async () => {
       const position = await this.index.changes.end();
       if (position) return position;
       this.index.missing.emit();

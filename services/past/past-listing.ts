@@ -2,13 +2,13 @@ import { allOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, type Obstacle } from "./directory-merge.js";
+import { isObstacle, type Node, type WalkObstacle } from "./directory-merge.js";
 import { NothingThenError } from "./errors.js";
 import { noteOn } from "./lacking.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastTree } from "./past-tree.js";
-import { directoryState, isEntry, ROOT, type State, stateOf } from "./state.js";
-import { type Child, placeIn, type TreeWalk } from "./tree-walk.js";
+import { directoryState, isEntry, type PastState, pastStateOf, ROOT } from "./state.js";
+import { type Child, positionIn, type TreeWalk } from "./tree-walk.js";
 
 /** The first entry of a directory mostly proves that it was there, so a search begins with few. */
 const BATCH_MIN = 4;
@@ -18,7 +18,7 @@ const DOUBTS_MAX = 1_000;
 const IN_DOUBT = "may have been a directory then, but history does not know what lay in it";
 
 /** Where a listing goes on. */
-export interface Position {
+export interface ListingPosition {
   /** The last path that is done, with all below it. With a slash at its end, the entries of that directory come next. */
   readonly after: Buffer;
   /** The directories above `after` from this depth on are not listed yet. */
@@ -28,9 +28,9 @@ export interface Position {
 }
 
 /** What the look at one path adds to the listing. A page may end behind it if it has a position. */
-export interface Step {
-  readonly states: readonly State[];
-  readonly position: Position | undefined;
+export interface ListingStep {
+  readonly states: readonly PastState[];
+  readonly position: ListingPosition | undefined;
 }
 
 /** A path with others below it, of which only those can tell whether it was a directory. */
@@ -38,7 +38,7 @@ interface Open {
   readonly path: FilePath;
   readonly depth: number;
   /** What it held if they do not. */
-  readonly own: State | undefined;
+  readonly own: PastState | undefined;
   /** How many paths were looked at since one was not known; undefined before that. */
   doubts: number | undefined;
 }
@@ -51,7 +51,7 @@ interface Open {
 export class PastListing {
   private readonly open: Open[] = [];
   private readonly past: PastTree;
-  private from: Position | undefined;
+  private from: ListingPosition | undefined;
   private searched = 0;
 
   constructor(
@@ -67,18 +67,18 @@ export class PastListing {
   }
 
   /** What `node` held; undefined for nothing. For a listing of depth 0. */
-  async stateOf(node: Node): Promise<State | undefined> {
+  async stateOf(node: Node): Promise<PastState | undefined> {
     for await (const { states } of this.visit(node, await this.ownOf(node), 0)) if (states[0]) return states[0];
     return undefined;
   }
 
   /** The top of the walk and what lay below it. Throws PATH_NOT_FOUND at the end if the top held nothing, unless that `isInDoubt`. */
-  async *steps(from?: Position, isInDoubt = false): AsyncGenerator<Step> {
+  async *steps(from?: ListingPosition, isInDoubt = false): AsyncGenerator<ListingStep> {
     const { walk } = this;
     this.from = from;
     let isFound = isInDoubt || (from !== undefined && from.openDepth > 0);
     const top = await walk.nodeAt(walk.tree);
-    for await (const step of this.visit(top, await this.ownOf(top), 0, from && placeIn(walk.tree, from.after))) {
+    for await (const step of this.visit(top, await this.ownOf(top), 0, from && positionIn(walk.tree, from.after))) {
       isFound ||= step.states.some(({ path }) => path === walk.tree);
       yield step;
     }
@@ -87,10 +87,10 @@ export class PastListing {
 
   private async *visit(
     node: Node,
-    found: State | undefined,
+    found: PastState | undefined,
     depth: number,
     inside?: readonly Buffer[],
-  ): AsyncGenerator<Step> {
+  ): AsyncGenerator<ListingStep> {
     const own = this.isCovered(found) ? undefined : found;
     const hasEntries = this.walk.hasEntries(node);
     const isSent = inside !== undefined && depth < (this.from?.openDepth ?? 0);
@@ -115,10 +115,10 @@ export class PastListing {
     yield await this.step(node.path, own ?? (saysDoubt ? { path: node.path, why: IN_DOUBT } : undefined), depth, false);
   }
 
-  private async *entries(directory: Node, depth: number, place?: readonly Buffer[]): AsyncGenerator<Step> {
+  private async *entries(directory: Node, depth: number, position?: readonly Buffer[]): AsyncGenerator<ListingStep> {
     const isOver = () => depth > this.depthMax && (this.open.length === 0 || this.open.at(-1)!.doubts! > DOUBTS_MAX);
     if (isOver()) return;
-    const children = this.walk.children(directory, place);
+    const children = this.walk.children(directory, position);
     for (let count = depth > this.depthMax ? BATCH_MIN : BATCH_MAX; ; count = Math.min(BATCH_MAX, 2 * count)) {
       const batch: Child[] = [];
       for (let next = await children.next(); !next.done; next = await children.next())
@@ -136,13 +136,13 @@ export class PastListing {
     }
   }
 
-  private async obstacle({ path, why, bytes }: Obstacle, depth: number): Promise<Step> {
+  private async obstacle({ path, why, bytes }: WalkObstacle, depth: number): Promise<ListingStep> {
     const { states } = await this.step(path, { path, why }, depth, false);
     return { states, position: bytes && this.positionAt(bytes) };
   }
 
   /** Lists `own`, after the open directories that it proves. */
-  private async step(path: string, own: State | undefined, depth: number, enters: boolean): Promise<Step> {
+  private async step(path: string, own: PastState | undefined, depth: number, enters: boolean): Promise<ListingStep> {
     const proven = isEntry(own) ? this.open.splice(0) : [];
     if (isEntry(own)) this.searched = 0;
     const states = await allOf(
@@ -152,27 +152,27 @@ export class PastListing {
     if (own && depth <= this.depthMax) states.push(own);
     const last = proven.at(-1);
     const after = depth <= this.depthMax || !last ? path : last.depth === this.depthMax ? last.path : undefined;
-    const hasPlace = depth > 0 && after !== undefined && this.reader.rights.mayRead(after);
+    const hasPosition = depth > 0 && after !== undefined && this.reader.rights.mayRead(after);
     const slash = enters && after === path ? "/" : "";
-    return { states, position: hasPlace ? this.positionAt(Buffer.from(after + slash)) : undefined };
+    return { states, position: hasPosition ? this.positionAt(Buffer.from(after + slash)) : undefined };
   }
 
-  private positionAt(after: Buffer): Position {
+  private positionAt(after: Buffer): ListingPosition {
     const openDepth = this.open[0]?.depth ?? after.length + 1;
     return { after, openDepth, doubtDepth: this.open.findLast(({ doubts }) => doubts !== undefined)?.depth ?? -1 };
   }
 
   /** Whether a newer file has taken the place of a directory above. No revision tells when another program deletes. */
-  private isCovered(state: State | undefined): boolean {
+  private isCovered(state: PastState | undefined): boolean {
     return isEntry(state) && this.open.some(({ own }) => isEntry(own) && own.timeMs >= state.timeMs);
   }
 
-  private async ownOf(node: Node): Promise<State | undefined> {
+  private async ownOf(node: Node): Promise<PastState | undefined> {
     return node.path === "" ? ROOT : (await this.ownsOf([node], false))[0];
   }
 
   /** What each path held by itself. Undefined also for one that the caller may not read. */
-  private async ownsOf(found: readonly (Node | Obstacle)[], isSearch: boolean): Promise<(State | undefined)[]> {
+  private async ownsOf(found: readonly (Node | WalkObstacle)[], isSearch: boolean): Promise<(PastState | undefined)[]> {
     const nodes = found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
     // A search that takes long is in a tree which came later, or was gone by then.
     this.searched = isSearch ? this.searched + nodes.length : 0;
@@ -180,7 +180,7 @@ export class PastListing {
     const empty = isLong ? await allOf(nodes.map((node) => this.heads.heldNothing(node, this.point))) : [];
     const paths = nodes.flatMap(({ path }, at) => (empty[at] ? [] : (path as FilePath)));
     const answers = paths.length > 0 ? await this.past.of(paths, false) : [];
-    const states = new Map(answers.map((answer) => [answer.path as string, stateOf(answer)]));
+    const states = new Map(answers.map((answer) => [answer.path as string, pastStateOf(answer)]));
     return found.map((each) => (isObstacle(each) ? undefined : states.get(each.path)));
   }
 }

@@ -16,13 +16,13 @@ import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
 import type { PastParts } from "./dependencies.js";
-import { isObstacle, type Node, type Obstacle, pathOf } from "./directory-merge.js";
+import { isObstacle, type Node, pathOf, type WalkObstacle } from "./directory-merge.js";
 import { directoryThen } from "./directory-then.js";
 import { doubtOf } from "./doubt.js";
 import { FoundDirectories } from "./found-directories.js";
 import { fileOf, type Held, NOTHING, type PastPath, plainOf, type SourceRevision } from "./held.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
-import { stampOf } from "./live-file.js";
+import { liveStampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import { PackedHeads } from "./packed-heads.js";
 import { recentPast } from "./recent-past.js";
@@ -45,7 +45,7 @@ export type { PastPath };
 
 /** A path of a walk, with its answer if that needs no record, and the states that were read for its window. */
 interface Prepared {
-  readonly found: Node | Obstacle;
+  readonly found: Node | WalkObstacle;
   readonly answer: PastPath | undefined;
   readonly states: States | undefined;
 }
@@ -132,7 +132,7 @@ export class PastTree {
 
   private async answersFor(batch: readonly Prepared[]): Promise<PastPath[]> {
     const open = batch.flatMap(({ found, answer }) => (answer || isObstacle(found) ? [] : found));
-    const answers = new Map<Node | Obstacle, PastPath>();
+    const answers = new Map<Node | WalkObstacle, PastPath>();
     for (const [isHistoryFirst, nodes] of Map.groupBy(open, ({ isManaged }) => this.isInPlace && isManaged))
       for (const [at, answer] of (await this.of(nodes.map(pathOf), isHistoryFirst, batch[0]?.states)).entries())
         answers.set(nodes[at]!, answer);
@@ -281,7 +281,8 @@ export class PastTree {
 
   private async stillThere(live: FileInfo, then: Then, timeMs: number): Promise<Held> {
     const { type, etag, ctimeNs = 0n } = live;
-    if (hasContent(type)) return { is: "content", source: { ...plainOf(live), timeMs, stamp: stampOf(etag, ctimeNs) } };
+    if (hasContent(type))
+      return { is: "content", source: { ...plainOf(live), timeMs, stamp: liveStampOf(etag, ctimeNs) } };
     if (type === "directory") return { is: "content", source: await this.liveDirectory(live, then, timeMs) };
     return { is: "special", what: "is a special file" };
   }
@@ -320,7 +321,7 @@ export class PastTree {
   }
 }
 
-const unknownAt = ({ path, why, error }: Obstacle): PastPath => ({
+const unknownAt = ({ path, why, error }: WalkObstacle): PastPath => ({
   path: path as FilePath,
   held: { is: "unknown", why, error },
   live: undefined,

@@ -8,8 +8,8 @@ import { Diffs, SIDE_BYTES_MAX } from "../read/diff/diffs.js";
 import type { PastDependencies } from "./dependencies.js";
 import { literalHunk } from "./git-binary.js";
 import { type Side, sideOf } from "./side.js";
-import type { Entry } from "./state.js";
-import { type Difference, whyUnread } from "./tree-diff.js";
+import type { PastEntry } from "./state.js";
+import { type TreeDifference, whyUnread } from "./tree-diff.js";
 
 /** `git apply` refuses a patch of a gigabyte, and a binary patch has both sides, each a quarter larger. */
 export const PATCHED_BYTES_MAX = 256 * 1024 * 1024;
@@ -40,7 +40,7 @@ export class Patch {
   ) {}
 
   /** The lines for one path, or why the patch must lack it. The lines throw only if a large file changes meanwhile. */
-  async of({ path, base, target }: Difference): Promise<AsyncIterable<Uint8Array> | { readonly why: string }> {
+  async of({ path, base, target }: TreeDifference): Promise<AsyncIterable<Uint8Array> | { readonly why: string }> {
     const name =
       path === this.tree ? baseNameOf(path as FilePath) : path.slice(this.tree === "" ? 0 : this.tree.length + 1);
     const entries = [base, target].map((each) => (each?.file.type === "directory" ? undefined : each));
@@ -56,7 +56,7 @@ export class Patch {
     }
   }
 
-  private async blobOf(entry: Entry | undefined): Promise<Blob | undefined> {
+  private async blobOf(entry: PastEntry | undefined): Promise<Blob | undefined> {
     if (!entry) return undefined;
     const side = await sideOf(this.parts, entry);
     const digest = createHash("sha1").update(`blob ${side.sizeBytes}\0`);
@@ -78,7 +78,8 @@ export class Patch {
       yield* this.linesOf(name, older, undefined);
       return yield* this.linesOf(name, undefined, newer);
     }
-    const [from, to] = [quoted(`a/${name}`), quoted(`b/${name}`)];
+    const from = quoted(`a/${name}`);
+    const to = quoted(`b/${name}`);
     yield Buffer.from(`diff --git ${from} ${to}\n${modeLines(older, newer)}`);
     if (older?.id === newer?.id) return;
     yield Buffer.from(

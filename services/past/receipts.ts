@@ -1,7 +1,7 @@
 import { type ListedPack, type Times, widened } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isPackDamage } from "../history/packs/failures.js";
-import { entriesIn } from "../history/packs/table.js";
+import { entriesInBlock } from "../history/packs/table.js";
 import type { Archive } from "../history/store/archive.js";
 import { fromReceipt } from "../history/store/receipt.js";
 import { Cache } from "../memory/cache.js";
@@ -23,12 +23,13 @@ export interface Dated {
 export function newestFirst(left: Dated, right: Dated): number {
   if (left.timeMs !== right.timeMs) return right.timeMs - left.timeMs;
   if (!left.operation || !right.operation) return Number(!left.operation) - Number(!right.operation);
-  const [one, other] = [partsOf(left.operation), partsOf(right.operation)];
+  const one = partsOf(left.operation);
+  const other = partsOf(right.operation);
   return byText(other.incarnation, one.incarnation) || other.sequence - one.sequence;
 }
 
 /** The first `count` operations behind a place, out of any number that are offered in any order. */
-export class Newest<Item extends Dated> {
+export class NewestOperations<Item extends Dated> {
   private items: Item[] = [];
   /** The last of `count` items at the last sorting. */
   private bar: Item | undefined;
@@ -66,7 +67,7 @@ export class Newest<Item extends Dated> {
 
 export interface Search<Item extends Dated> {
   readonly tree: string;
-  readonly newest: Newest<Item>;
+  readonly newest: NewestOperations<Item>;
   /** Undefined for an operation that does not count. */
   itemOf(receipt: OperationRecord): Item | undefined;
   /** By `performance.now()`. */
@@ -88,7 +89,7 @@ export class Receipts {
   async search<Item extends Dated>(search: Search<Item>): Promise<Dated | undefined> {
     const { archive } = this;
     await archive.refresh();
-    return await archive.steadily(async ({ packs, generation }) => {
+    return await archive.withManifestRetry(async ({ packs, generation }) => {
       const timesOf = (pack: ListedPack) => pack.times ?? this.times.get(pack.name);
       const latestOf = (pack: ListedPack) => timesOf(pack)?.latestMs ?? Number.MAX_SAFE_INTEGER;
       const sorted = packs
@@ -128,7 +129,7 @@ export class Receipts {
       isWhole &&= raw !== undefined;
       // A receipt has its paths as they are, so a search of the bytes spares decoding those of other trees.
       if (!raw || (isDated && !raw.includes(tree))) continue;
-      for (const { value } of entriesIn(raw)) {
+      for (const { value } of entriesInBlock(raw)) {
         const { record } = fromReceipt(decodeOperation(Buffer.from(value)));
         [times, all] = [widened(times, record.timeMs), widened(all, record.timeMs)];
         const item = newest.wants(record) ? itemOf(record) : undefined;

@@ -8,7 +8,7 @@ import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { DIFFERENCE_MS_MAX } from "../storage/protocol/clock.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastParts } from "./dependencies.js";
-import { isObstacle, liveNode, mergeDirectory, type Node, type Obstacle } from "./directory-merge.js";
+import { isObstacle, liveNode, mergeDirectory, type Node, type WalkObstacle } from "./directory-merge.js";
 import type { FoundDirectories } from "./found-directories.js";
 import { managedPager, packedPager } from "./known-pages.js";
 import { KnownPaths } from "./known-paths.js";
@@ -39,7 +39,7 @@ export class ScopeWalk {
   private readonly globs: readonly TreeGlobs[];
   /** The part of `leftOut` that lies ahead, the nearest path last. */
   private readonly unmet: string[];
-  private readonly run: (Node | Obstacle)[] = [];
+  private readonly run: (Node | WalkObstacle)[] = [];
 
   constructor(
     private readonly parts: PastParts,
@@ -55,7 +55,7 @@ export class ScopeWalk {
   }
 
   /** The obstacle for a directory that cannot be listed follows the node of that directory. */
-  async *runs(): AsyncGenerator<(Node | Obstacle)[]> {
+  async *runs(): AsyncGenerator<(Node | WalkObstacle)[]> {
     const { scope, point, isInPlace } = this.request;
     const live = isInPlace || !isWholeAt(point) ? "directory" : undefined;
     const top: Node = { path: scope.path, live, hasBelow: true, isManaged: true };
@@ -66,7 +66,7 @@ export class ScopeWalk {
   }
 
   /** `isParentListed` is false below a directory whose listing has failed. */
-  private async *below(directory: Node, isParentListed: boolean): AsyncGenerator<(Node | Obstacle)[]> {
+  private async *below(directory: Node, isParentListed: boolean): AsyncGenerator<(Node | WalkObstacle)[]> {
     let isListed = isParentListed;
     const isLive = directory.live === "directory";
     const lives = isLive ? this.liveIn(directory.path, () => (isListed = false)) : undefined;
@@ -85,7 +85,7 @@ export class ScopeWalk {
     }
   }
 
-  private async *liveIn(directory: FilePath | "", onFailure: () => void): AsyncGenerator<(Node | Obstacle)[]> {
+  private async *liveIn(directory: FilePath | "", onFailure: () => void): AsyncGenerator<(Node | WalkObstacle)[]> {
     const { scope, isInPlace } = this.request;
     const isTop = directory === scope.path;
     let refreshed: Promise<void> | undefined;
@@ -94,7 +94,7 @@ export class ScopeWalk {
       if (isTop && directory !== "" && (await this.directories.at(directory))?.type !== "directory") return;
       for await (const listed of this.parts.listing.runsBelow(directory, false, NO_NAME)) {
         await refresh();
-        const run: (Node | Obstacle)[] = [];
+        const run: (Node | WalkObstacle)[] = [];
         for (const each of listed) {
           if (!isLeftOut(each)) {
             run.push(liveNode(each.path, each.type));
@@ -115,7 +115,7 @@ export class ScopeWalk {
     }
   }
 
-  private async obstaclesOf(path: string, error: unknown): Promise<Obstacle[]> {
+  private async obstaclesOf(path: string, error: unknown): Promise<WalkObstacle[]> {
     const { scope, leftOut } = this.request;
     const isGone = error instanceof PathNotFoundError || error instanceof PathNotPlainError;
     if (path === scope.path || !(isGone || isDenied(error))) return [{ path, why: UNLISTED, error }];
@@ -134,7 +134,7 @@ export class ScopeWalk {
     if (!stat || Number(stat.ctimeNs / 1_000_000n) >= point.askedMs - DIFFERENCE_MS_MAX) this.known?.refresh();
   }
 
-  private async add(found: Node | Obstacle): Promise<void> {
+  private async add(found: Node | WalkObstacle): Promise<void> {
     if (!isObstacle(found)) {
       this.request.onPath?.();
       if (!(await this.selects(found.path))) return;

@@ -7,7 +7,7 @@ import { ContentCorruptError, type Store } from "../storage/objects/store.js";
 import type { PastDependencies } from "./dependencies.js";
 import { OvertakenReadError } from "./errors.js";
 import { liveFile } from "./live-file.js";
-import type { Entry } from "./state.js";
+import type { PastEntry } from "./state.js";
 
 /** The attributes and bytes of a file or link, whether the store has it or only the live tree. */
 export interface Side extends Omit<Content, "sha256" | "body"> {
@@ -16,7 +16,7 @@ export interface Side extends Omit<Content, "sha256" | "body"> {
   read(): AsyncIterable<Uint8Array>;
 }
 
-export async function sideOf({ volume, revisions, store }: PastDependencies, entry: Entry): Promise<Side> {
+export async function sideOf({ volume, revisions, store }: PastDependencies, entry: PastEntry): Promise<Side> {
   const { file, stamp = "" } = entry;
   const path = entry.path as FilePath;
   if (file.revision === 0 && !file.link) {
@@ -34,12 +34,12 @@ export async function sideOf({ volume, revisions, store }: PastDependencies, ent
   return {
     ...content,
     sha256: async () => content.sha256,
-    read: () => readRevision(store, content, path, file.revision),
+    read: () => readStoredContent(store, content, path, file.revision),
   };
 }
 
 /** The bytes of a stored content. Damage is reported as that of the revision. */
-export async function* readRevision(
+export async function* readStoredContent(
   store: Store,
   content: Content,
   path: FilePath,

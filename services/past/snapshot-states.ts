@@ -1,10 +1,10 @@
-import { fromRow, type Row } from "../history/heads/entry.js";
+import { fromRow, type HeadRow } from "../history/heads/entry.js";
 import { type Manifest, packsOf } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
 import type { Archive } from "../history/store/archive.js";
 import { readWindow } from "../history/store/window.js";
+import type { RevisionId } from "../model/delta.js";
 import { allOf } from "../model/each.js";
-import type { RevisionId } from "../model/loan.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
@@ -30,7 +30,7 @@ export class SnapshotStates {
   ) {}
 
   /** For up to `WINDOW` paths. `rows` are those of the head tables that the caller has read since the snapshot. */
-  async of(paths: readonly FilePath[], rows: readonly (Row | undefined)[] = []): Promise<States> {
+  async of(paths: readonly FilePath[], rows: readonly (HeadRow | undefined)[] = []): Promise<States> {
     const { archive, snapshot } = this;
     if (archive.generation < snapshot.generation) await archive.refresh();
     const heads = await allOf(

@@ -10,7 +10,7 @@ import { isUnknown, type PastPath } from "./past-tree.js";
 import { rightsOf } from "./stored-rights.js";
 
 /** A file, link or directory that a path held. */
-export interface Entry {
+export interface PastEntry {
   readonly path: string;
   readonly file: FileInfo;
   /** Since when the path held it, as far as is known. */
@@ -21,7 +21,7 @@ export interface Entry {
   readonly revision?: RevisionInfo | undefined;
   /** What is known of a directory; undefined when only its entries are. */
   readonly directory?: SourceRevision | undefined;
-  /** For a live file without a revision; see `stampOf`. */
+  /** For a live file without a revision; see `liveStampOf`. */
   readonly stamp?: string | undefined;
   /** A doubt, as a sentence. */
   readonly note?: string | undefined;
@@ -35,9 +35,9 @@ export interface Unknown {
 }
 
 /** What a path held at a point. Undefined stands for nothing. */
-export type State = Entry | Unknown;
+export type PastState = PastEntry | Unknown;
 
-export const isEntry = (state: State | undefined): state is Entry => state !== undefined && "file" in state;
+export const isEntry = (state: PastState | undefined): state is PastEntry => state !== undefined && "file" in state;
 
 export const DENIED = "may not be read by the service";
 
@@ -50,7 +50,7 @@ const PLAIN = {
   externallyChanged: false,
 };
 
-export function directoryState(path: FilePath | "", directory: SourceRevision | undefined): State {
+export function directoryState(path: FilePath | "", directory: SourceRevision | undefined): PastState {
   const { mode = 0o755, mtimeNs, rights, timeMs = 0 } = directory ?? {};
   const known = rightsOf(rights);
   const owner = known?.owner;
@@ -61,7 +61,7 @@ export function directoryState(path: FilePath | "", directory: SourceRevision | 
 export const ROOT = directoryState("", undefined);
 
 /** Throws a failure that says nothing about this path, such as that of the volume. */
-export function stateOf({ path, held, live, revision }: PastPath): State | undefined {
+export function pastStateOf({ path, held, live, revision }: PastPath): PastState | undefined {
   if (held.is === "nothing") return undefined;
   if (held.is === "unknown") {
     const { why, error } = held;

@@ -6,7 +6,7 @@ import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, type Node, type Obstacle, pathOf } from "./directory-merge.js";
+import { isObstacle, type Node, pathOf, type WalkObstacle } from "./directory-merge.js";
 import { OvertakenReadError } from "./errors.js";
 import { leftOutIn, uncapturedAt } from "./lacking.js";
 import { untouchedAmong } from "./live-stats.js";
@@ -14,7 +14,7 @@ import { PackedHeads } from "./packed-heads.js";
 import { PastListing } from "./past-listing.js";
 import { PastTree } from "./past-tree.js";
 import { sideOf } from "./side.js";
-import { DENIED, type Entry, isEntry, type State, stateOf } from "./state.js";
+import { DENIED, isEntry, type PastEntry, type PastState, pastStateOf } from "./state.js";
 import { rightsOf } from "./stored-rights.js";
 import { TreeWalk } from "./tree-walk.js";
 
@@ -22,11 +22,11 @@ import { TreeWalk } from "./tree-walk.js";
 const WALKED_MAX = 512;
 const BATCH = 128;
 
-export interface Difference {
+export interface TreeDifference {
   readonly path: string;
   readonly kind: "ADDED" | "DELETED" | "MODIFIED" | "TYPE" | "ATTRIBUTES" | "UNKNOWN";
-  readonly base?: Entry | undefined;
-  readonly target?: Entry | undefined;
+  readonly base?: PastEntry | undefined;
+  readonly target?: PastEntry | undefined;
   /** For UNKNOWN. It follows the path in a sentence. */
   readonly why?: string;
 }
@@ -60,7 +60,7 @@ export class TreeDiff {
   }
 
   /** Yields batches, which may be empty. Throws PATH_NOT_FOUND for a path that is not live and has no history. */
-  async *differences(): AsyncGenerator<Difference[]> {
+  async *differences(): AsyncGenerator<TreeDifference[]> {
     const { walk, parts } = this;
     await this.heads.prepare(this.points);
     const top = await walk.nodeAt(walk.tree);
@@ -77,7 +77,7 @@ export class TreeDiff {
   }
 
   /** The paths below `top` that may differ, in batches. An empty batch lets the results before it go out. */
-  private async *candidates(top: Node): AsyncGenerator<(Node | Obstacle)[]> {
+  private async *candidates(top: Node): AsyncGenerator<(Node | WalkObstacle)[]> {
     for await (const walked of rebatched(this.walk.below(top), WALKED_MAX)) {
       const same = await this.sameAmong(this.readable(walked));
       const open = walked.filter((each) => isObstacle(each) || !same.has(each) || this.leftOut.has(each.path));
@@ -86,14 +86,15 @@ export class TreeDiff {
     }
   }
 
-  private readable(found: readonly (Node | Obstacle)[]): Node[] {
+  private readable(found: readonly (Node | WalkObstacle)[]): Node[] {
     return found.filter((each): each is Node => !isObstacle(each) && this.reader.rights.mayRead(each.path));
   }
 
-  private async compareAll(batch: readonly (Node | Obstacle)[]): Promise<(Difference | undefined)[]> {
+  private async compareAll(batch: readonly (Node | WalkObstacle)[]): Promise<(TreeDifference | undefined)[]> {
     const nodes = this.readable(batch);
-    const [bases, targets] = [await this.statesOf(nodes, this.points[0]), await this.statesOf(nodes, this.points[1])];
-    const found = new Map<Node, Difference | undefined>();
+    const bases = await this.statesOf(nodes, this.points[0]);
+    const targets = await this.statesOf(nodes, this.points[1]);
+    const found = new Map<Node, TreeDifference | undefined>();
     // One at a time: each may read a large file.
     for (const [at, node] of nodes.entries()) found.set(node, await this.compare(node.path, bases[at], targets[at]));
     return batch.map((each) => {
@@ -119,10 +120,10 @@ export class TreeDiff {
     return same;
   }
 
-  private async statesOf(nodes: readonly Node[], point: Point | undefined): Promise<(State | undefined)[]> {
+  private async statesOf(nodes: readonly Node[], point: Point | undefined): Promise<(PastState | undefined)[]> {
     if (nodes.length === 0) return [];
     const paths = nodes.map(pathOf);
-    const states = (await new PastTree(this.parts, point, false).of(paths, false)).map(stateOf);
+    const states = (await new PastTree(this.parts, point, false).of(paths, false)).map(pastStateOf);
     for (const [at, node] of nodes.entries()) {
       const own = states[at];
       const isDirectory = isEntry(own) && own.file.type === "directory";
@@ -136,9 +137,9 @@ export class TreeDiff {
 
   private async compare(
     path: string,
-    base: State | undefined,
-    target: State | undefined,
-  ): Promise<Difference | undefined> {
+    base: PastState | undefined,
+    target: PastState | undefined,
+  ): Promise<TreeDifference | undefined> {
     const sides = { path, base: isEntry(base) ? base : undefined, target: isEntry(target) ? target : undefined };
     const unknown = [base, target].find((each) => each && !isEntry(each));
     if (unknown && !isEntry(unknown)) return { ...sides, kind: "UNKNOWN", why: unknown.why };
@@ -155,12 +156,13 @@ export class TreeDiff {
     }
   }
 
-  private async kindOf(base: Entry, target: Entry): Promise<Difference["kind"] | undefined> {
+  private async kindOf(base: PastEntry, target: PastEntry): Promise<TreeDifference["kind"] | undefined> {
     if (base.file.type !== target.file.type) return "TYPE";
     if (base.file.type === "directory") return haveOtherRights(base, target) ? "ATTRIBUTES" : undefined;
     const { revision } = base.file;
     if (revision > 0 ? revision === target.file.revision : base.stamp && base.stamp === target.stamp) return undefined;
-    const [older, newer] = [await sideOf(this.parts, base), await sideOf(this.parts, target)];
+    const older = await sideOf(this.parts, base);
+    const newer = await sideOf(this.parts, target);
     if (older.sizeBytes !== newer.sizeBytes || !sameBytes(await older.sha256(), await newer.sha256()))
       return "MODIFIED";
     return sameMetadata(older, newer) ? undefined : "ATTRIBUTES";
@@ -168,8 +170,9 @@ export class TreeDiff {
 }
 
 /** What was not recorded on one side is not compared. */
-function haveOtherRights({ directory: older }: Entry, { directory: newer }: Entry): boolean {
+function haveOtherRights({ directory: older }: PastEntry, { directory: newer }: PastEntry): boolean {
   if (!older || !newer) return false;
-  const [before, after] = [rightsOf(older.rights), rightsOf(newer.rights)];
+  const before = rightsOf(older.rights);
+  const after = rightsOf(newer.rights);
   return older.mode !== newer.mode || Boolean(before && after && !sameDirectoryRights(before, after));
 }

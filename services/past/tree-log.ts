@@ -9,7 +9,7 @@ import { RevisionLostError } from "../read/query/lost.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import { isDamage } from "../storage/protocol/heads.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { type Dated, Newest, newestFirst, type Receipts } from "./receipts.js";
+import { type Dated, NewestOperations, newestFirst, type Receipts } from "./receipts.js";
 
 /** How many revisions an entry names. */
 export const NAMED_MAX = 5;
@@ -92,7 +92,7 @@ export class TreeLog {
 
   /** The next operations that name a path of the tree. `end` is set if no more follow, or time has run out there. */
   private async candidates(after: Dated | undefined, count: number, untilMs: number) {
-    const newest = new Newest<Candidate>(count, after, (one, other) => ({
+    const newest = new NewestOperations<Candidate>(count, after, (one, other) => ({
       ...one,
       summaries: new Map([...one.summaries, ...other.summaries]),
     }));

@@ -1,5 +1,5 @@
 import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
-import { keyOf } from "../history/heads/entry.js";
+import { headKeyOf } from "../history/heads/entry.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { changeIn, externalOf } from "../history/packs/packed-change.js";
 import { mayName, sharesOf } from "../history/store/pack-shares.js";
@@ -20,7 +20,7 @@ export const ROWS_MAX = 250_000;
 const BATCH = 125;
 const FIGURES = ["liveFiles", "liveBytes", "revisions", "revisionBytes", "storedBytes"] as const;
 
-export type Row = Record<(typeof FIGURES)[number], number> & { readonly path: string; isDirectory: boolean };
+export type UsageRow = Record<(typeof FIGURES)[number], number> & { readonly path: string; isDirectory: boolean };
 
 export interface UsageRequest {
   readonly tree: FilePath | "";
@@ -35,7 +35,7 @@ export interface UsageRequest {
 export class TreeUsage {
   /** How many live entries could not be counted. */
   leftOut = 0;
-  private readonly rows = new Map<string, Row>();
+  private readonly rows = new Map<string, UsageRow>();
   private readonly shows: (path: string) => boolean;
 
   constructor(
@@ -48,11 +48,11 @@ export class TreeUsage {
   }
 
   /** The rows in the order of listings. Each includes all below it. */
-  async measure(): Promise<Row[]> {
+  async measure(): Promise<UsageRow[]> {
     const { archive } = this.parts;
     const isLive = await this.addLive();
     await archive.refresh();
-    await archive.steadily(async (manifest) => {
+    await archive.withManifestRetry(async (manifest) => {
       for (const row of this.rows.values()) Object.assign(row, { revisions: 0, revisionBytes: 0, storedBytes: 0 });
       await this.addJournals();
       // A compaction meanwhile has taken records from the journals to a pack that this manifest lacks.
@@ -62,7 +62,7 @@ export class TreeUsage {
     const { tree } = this.request;
     if (!isLive && this.rows.size === 0) throw new PathNotFoundError({ path: tree });
     this.rowAt(tree);
-    const rows = await sortedByInSlices(this.rows.values(), (row) => keyOf(row.path).replaceAll("/", "\0"));
+    const rows = await sortedByInSlices(this.rows.values(), (row) => headKeyOf(row.path).replaceAll("/", "\0"));
     await forEachInSlices(rows.slice(1).reverse(), (row) => {
       const parent = this.rowAt(parentOf(row.path as FilePath));
       for (const figure of FIGURES) parent[figure] += row[figure];
@@ -134,7 +134,7 @@ export class TreeUsage {
   }
 
   /** Counts the revisions of a change, and returns their row; undefined for a change that is not shown. */
-  private count(change: PathChange): Row | undefined {
+  private count(change: PathChange): UsageRow | undefined {
     if (!this.shows(change.path)) return undefined;
     const row = this.rowOf(change.path, change.kind.endsWith("_DIRECTORY"));
     row.revisions += change.external ? 2 : 1;
@@ -143,7 +143,7 @@ export class TreeUsage {
   }
 
   /** The deepest row that includes `path`. */
-  private rowOf(path: string, isDirectory: boolean): Row {
+  private rowOf(path: string, isDirectory: boolean): UsageRow {
     const { tree, depth, hasFiles } = this.request;
     const names = path === tree ? [] : path.slice(tree === "" ? 0 : tree.length + 1).split("/");
     const own = Math.min(depth, Math.max(0, names.length - Number(!isDirectory && !hasFiles)));
@@ -152,7 +152,7 @@ export class TreeUsage {
     return row;
   }
 
-  private rowAt(path: string): Row {
+  private rowAt(path: string): UsageRow {
     const known = this.rows.get(path);
     if (known) return known;
     if (path !== this.request.tree) this.rowAt(parentOf(path as FilePath)).isDirectory = true;

@@ -8,7 +8,7 @@ import type { Point } from "../read/query/timeline.js";
 import type { TreeGlobs } from "../read/query/tree-globs.js";
 import { isDenied } from "../volume/denied.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
-import { isObstacle, liveNode, mergeDirectory, type Node, type Obstacle } from "./directory-merge.js";
+import { isObstacle, liveNode, mergeDirectory, type Node, type WalkObstacle } from "./directory-merge.js";
 import { managedPager, packedPager } from "./known-pages.js";
 import { KnownPaths } from "./known-paths.js";
 import { isWholeAt } from "./lacking.js";
@@ -18,7 +18,7 @@ const NO_NAME = Buffer.alloc(0);
 
 /** An entry of a directory. `inside` is set for the one in which the page before has ended: it has the rest of that place. */
 export interface Child {
-  readonly found: Node | Obstacle;
+  readonly found: Node | WalkObstacle;
   readonly inside?: readonly Buffer[];
 }
 
@@ -62,18 +62,18 @@ export class TreeWalk {
   }
 
   /**
-   * All below `directory` in runs, each directory right before its entries. `place` is as in `children`. It leaves out
+   * All below `directory` in runs, each directory right before its entries. `position` is as in `children`. It leaves out
    * the entries of the directories that `enters` refuses.
    */
   async *below(
     directory: Node,
-    place: readonly Buffer[] = [],
+    position: readonly Buffer[] = [],
     enters: (directory: Node) => boolean = () => true,
-  ): AsyncGenerator<(Node | Obstacle)[]> {
-    const resumed = await this.resumedIn(directory, place);
-    if (resumed && enters(resumed) && this.hasEntries(resumed)) yield* this.below(resumed, place.slice(1), enters);
-    for await (const entries of this.entriesIn(directory, place[0])) {
-      const run: (Node | Obstacle)[] = [];
+  ): AsyncGenerator<(Node | WalkObstacle)[]> {
+    const resumed = await this.resumedIn(directory, position);
+    if (resumed && enters(resumed) && this.hasEntries(resumed)) yield* this.below(resumed, position.slice(1), enters);
+    for await (const entries of this.entriesIn(directory, position[0])) {
+      const run: (Node | WalkObstacle)[] = [];
       for (const found of entries) {
         run.push(found);
         if (isObstacle(found) || !this.hasEntries(found) || !enters(found)) continue;
@@ -85,10 +85,10 @@ export class TreeWalk {
   }
 
   /** The entries of `directory` behind a place, which is given by the names that lead there. */
-  async *children(directory: Node, place: readonly Buffer[] = []): AsyncGenerator<Child> {
-    const resumed = await this.resumedIn(directory, place);
-    if (resumed) yield { found: resumed, inside: place.slice(1) };
-    for await (const entries of this.entriesIn(directory, place[0])) for (const found of entries) yield { found };
+  async *children(directory: Node, position: readonly Buffer[] = []): AsyncGenerator<Child> {
+    const resumed = await this.resumedIn(directory, position);
+    if (resumed) yield { found: resumed, inside: position.slice(1) };
+    for await (const entries of this.entriesIn(directory, position[0])) for (const found of entries) yield { found };
   }
 
   /** The entry of `directory` below which the page before has ended. */
@@ -101,11 +101,11 @@ export class TreeWalk {
   private async *entriesIn(
     { path, live, hasBelow }: Node,
     after: Buffer = NO_NAME,
-  ): AsyncGenerator<(Node | Obstacle)[]> {
+  ): AsyncGenerator<(Node | WalkObstacle)[]> {
     const lives = live === "directory" ? this.liveIn(path, after) : undefined;
     for await (const entries of mergeDirectory(lives, hasBelow ? this.known?.entriesIn(path, after) : undefined)) {
       this.reader.signal.throwIfAborted();
-      const run: (Node | Obstacle)[] = [];
+      const run: (Node | WalkObstacle)[] = [];
       for (const found of entries)
         if (this.scopes.length === 0 || isObstacle(found) || (await this.selects(found.path, isDirectory(found))))
           run.push(found);
@@ -113,11 +113,11 @@ export class TreeWalk {
     }
   }
 
-  private async *liveIn(path: FilePath | "", afterName: Buffer): AsyncGenerator<(Node | Obstacle)[]> {
+  private async *liveIn(path: FilePath | "", afterName: Buffer): AsyncGenerator<(Node | WalkObstacle)[]> {
     const after = Buffer.concat([Buffer.from(prefixOf(path)), afterName]);
     try {
       for await (const listed of this.parts.listing.runsBelow(path, false, after, this.listingId)) {
-        const run: (Node | Obstacle)[] = [];
+        const run: (Node | WalkObstacle)[] = [];
         for (const each of listed)
           if (!isLeftOut(each)) run.push(liveNode(each.path, each.type));
           else if (await this.shows(each)) run.push(unnamed(each));
@@ -149,13 +149,13 @@ const isDirectory = ({ live, hasBelow }: Node): boolean => hasBelow || live === 
 
 const prefixOf = (directory: string): string => directory && `${directory}/`;
 
-function unnamed({ directory, name, problem }: LeftOut): Obstacle {
+function unnamed({ directory, name, problem }: LeftOut): WalkObstacle {
   const bytes = Buffer.concat([Buffer.from(prefixOf(directory)), name]);
   return { path: bytes.toString(), why: `has no history, because its path ${problem}`, bytes };
 }
 
 /** The names that lead from `tree` to the path `bytes`. After a slash at its end, the last one is empty. */
-export function placeIn(tree: string, bytes: Buffer): Buffer[] {
+export function positionIn(tree: string, bytes: Buffer): Buffer[] {
   const within = tree === "" ? bytes : bytes.subarray(Buffer.byteLength(tree) + 1);
   return within
     .toString("latin1")

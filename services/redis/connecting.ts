@@ -3,7 +3,7 @@ import { type ConnectionOptions, checkServerIdentity } from "node:tls";
 import { AbstractConnector, Redis, type RedisOptions } from "ioredis";
 import type { RedisLogin } from "../access/redis-login.js";
 import { trusting } from "../config/pem.js";
-import { type Credentials, groupOf, isTlsUrl, type RedisGroup, redisServer } from "../errors/index.js";
+import { groupOf, isTlsUrl, type RedisCredentials, type RedisGroup, redisServer } from "../errors/index.js";
 import { Primary } from "./primary.js";
 
 export type Connect = (url: string, options: RedisOptions) => Redis;
@@ -57,7 +57,7 @@ export function connectAs(login: () => RedisLogin, volumeId: string): Connect {
   };
 }
 
-const either = (settings: Credentials, url: Credentials): Credentials => ({
+const either = (settings: RedisCredentials, url: RedisCredentials): RedisCredentials => ({
   user: settings.user ?? url.user,
   password: settings.password ?? url.password,
 });

@@ -3,8 +3,8 @@ import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { Redis } from "ioredis";
 import {
   addressText,
-  type Credentials,
   type RedisAddress,
+  type RedisCredentials,
   RedisFailure,
   type RedisGroup,
   type RedisServer,
@@ -13,7 +13,7 @@ import {
 import { clusterView, sentinelError, sentinelView, type View } from "./views.js";
 
 /** How often the group is asked again. A primary that hangs, or was replaced while it runs, closes no connection. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** How long a sentinel or node may take to accept a connection, and again to answer. */
 const ANSWER_MS_MAX = 2_000;
 /** How many are asked at once: enough that one which is cut off from the others does not decide. */
@@ -22,7 +22,7 @@ const ASKED_MAX = 3;
 /** What is read anew for each connection, since passwords and certificates change. */
 export interface GroupLogin {
   /** The user at the sentinels, or at the nodes of the cluster. */
-  credentials(): Credentials;
+  credentials(): RedisCredentials;
   tls(host: string): ConnectionOptions | undefined;
 }
 
@@ -42,7 +42,7 @@ export class Primary {
   /** The open sockets, and where each leads. */
   private readonly sockets = new Map<Socket, string>();
   private opening = 0;
-  private looking: Promise<RedisAddress> | undefined;
+  private polling: Promise<RedisAddress> | undefined;
   private timer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -58,7 +58,7 @@ export class Primary {
   async open(): Promise<{ socket: Socket; address: RedisAddress }> {
     this.opening += 1;
     try {
-      const address = await this.look();
+      const address = await this.poll();
       const tls = this.login.tls(address.host);
       const socket = tls ? connectTls({ ...address, ...tls }) : createConnection(address);
       this.sockets.set(socket, addressText(address));
@@ -67,7 +67,7 @@ export class Primary {
         this.restIfUnused();
       });
       // While the group does not answer, the primary stays in use.
-      this.timer ??= setInterval(() => this.look().catch(() => undefined), LOOK_MS).unref();
+      this.timer ??= setInterval(() => this.poll().catch(() => undefined), POLL_MS).unref();
       return { socket, address };
     } finally {
       this.opening -= 1;
@@ -76,18 +76,18 @@ export class Primary {
   }
 
   private restIfUnused(): void {
-    if (this.sockets.size > 0 || this.opening > 0 || this.looking) return;
+    if (this.sockets.size > 0 || this.opening > 0 || this.polling) return;
     clearInterval(this.timer);
     this.timer = undefined;
     this.keepClients([]);
   }
 
-  private look(): Promise<RedisAddress> {
-    this.looking ??= this.askGroup().finally(() => {
-      this.looking = undefined;
+  private poll(): Promise<RedisAddress> {
+    this.polling ??= this.askGroup().finally(() => {
+      this.polling = undefined;
       this.restIfUnused();
     });
-    return this.looking;
+    return this.polling;
   }
 
   private async askGroup(): Promise<RedisAddress> {

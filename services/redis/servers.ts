@@ -120,11 +120,11 @@ export class Servers {
   }
 
   /** Reads the settings of all servers again, since operators may change them at any time. */
-  async look(): Promise<void> {
-    await Promise.all([...this.watched.values()].map((each) => this.lookAt(each)));
+  async poll(): Promise<void> {
+    await Promise.all([...this.watched.values()].map((each) => this.pollOne(each)));
   }
 
-  private async lookAt(each: Watched): Promise<void> {
+  private async pollOne(each: Watched): Promise<void> {
     const server = redisServer(each.url);
     const info = await each.client.info().catch((error: unknown) => {
       // The heartbeat tells of the server of the index. Any other one can be away without a failed call.

@@ -191,7 +191,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       },
       published: (operation) => notices.published(operation),
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
-      batonMended: (path) => notices.batonMended(path),
+      batonRepaired: (path) => notices.batonRepaired(path),
       barrierHeld: (error) => notices.barrierHeld(error),
       upgraded: () => log.info({ format: 3 }, "the volume is upgraded; version 0.2.0 can no longer serve it"),
       unfinished: () => {
@@ -218,7 +218,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     redisCaFile: redisLogin.value.ca,
   });
   const certificates = new CertificateEnds(certificateFiles, dependencies);
-  const outer = { endpoint, certificates, dependencies, lookAtIssuers: access.lookAtIssuers };
+  const outer = { endpoint, certificates, dependencies, checkIssuers: access.checkIssuers };
   const monitoring = new Monitoring({ engine, incidents, redis, state, underWay, ...outer }, config, log);
   // After the webhook listens for conditions.
   failures.recordIn(incidents);

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import type { Logger } from "pino";
 import { Alarms } from "../capture/alarms/alarms.js";
-import { Lookout } from "../capture/alarms/lookout.js";
+import { CaptureGuard } from "../capture/alarms/capture-guard.js";
 import { CaptureJobs } from "../capture/capture-jobs.js";
 import { DueCaptures } from "../capture/due-captures.js";
 import { LossFiles } from "../capture/engine/loss-files.js";
@@ -34,14 +34,14 @@ export function buildCapturing(
   const alarms = new Alarms(engine.history, incidents, files, (incident, alarm) =>
     log.warn({ incident, alarm }, "an alarm is open"),
   );
-  const lookout = new Lookout(
+  const captureGuard = new CaptureGuard(
     { ...engine, files, alarms, limits, wallMs: () => Date.now() },
     { all: () => schedules.resolved() },
   );
   const jobs: CaptureJobs = new CaptureJobs({
     ...engine,
     jobs: store,
-    lookout,
+    captureGuard,
     restorePoints: new RestorePoints(engine.history, schedules),
     rights: jobRights(options, () => ({ method: METHOD })),
     limits,
@@ -56,7 +56,7 @@ export function buildCapturing(
     schedules,
     jobs,
     incidents,
-    clocks: { wallMs: () => Date.now(), steadyMs: () => performance.now() },
+    clocks: { wallMs: () => Date.now(), monotonicMs: () => performance.now() },
     onStarted: ({ id, traceId, request: { identity, path } }) =>
       trail?.record({
         kind: "call",
@@ -77,7 +77,7 @@ export function buildCapturing(
     dueCaptures,
     lostSchedules: new LostSchedules(store, incidents),
     alarms,
-    lookout,
+    captureGuard,
     status: new Status(engine),
     excludeCheck: new ExcludeCheck(engine, resolve(limits.volumeRoot)),
   };

@@ -1,5 +1,5 @@
 import type { Manifests } from "../history/manifest/manifests.js";
-import { carryPolicies } from "../history/retention/carrying.js";
+import { carryPolicies } from "../history/retention/policy-moves.js";
 import type { ManagedPaths } from "../past/managed-paths.js";
 import type { Submit } from "../write/pipeline/submit.js";
 

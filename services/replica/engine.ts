@@ -5,8 +5,8 @@ import type { HistoryDependencies } from "../history/dependencies.js";
 import { History } from "../history/history.js";
 import { TrustedTime } from "../history/time/trusted-time.js";
 import { Announcer } from "../index/feed/announcer.js";
-import { Budget } from "../index/feed/budget.js";
-import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
+import { IndexBudget } from "../index/feed/budget.js";
+import { IndexRebuild, type RebuiltIndex } from "../index/feed/rebuild.js";
 import { Resender } from "../index/feed/resender.js";
 import { Tails } from "../index/feed/tails.js";
 import type { Index } from "../index/redis/index.js";
@@ -19,7 +19,7 @@ import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation, stagesLink }
 import type { FilePath } from "../model/path.js";
 import { ManagedPaths } from "../past/managed-paths.js";
 import { Files } from "../read/query/files.js";
-import { Lineage } from "../read/query/lineage.js";
+import { FileLineage } from "../read/query/lineage.js";
 import { Listing } from "../read/query/listing.js";
 import { Outcomes } from "../read/query/outcomes.js";
 import { Revisions } from "../read/query/revisions.js";
@@ -90,13 +90,13 @@ export interface EngineListener {
   /** The operations of a dead incarnation are resolved, and it is about to be closed. */
   died?(incarnation: IncarnationId): Promise<void>;
   /** The index was missing, and was rebuilt. */
-  rebuilt?(rebuilt: Rebuilt): void;
+  rebuilt?(rebuilt: RebuiltIndex): void;
   /** An operation has ended, but left something on the volume that has to be published or removed. */
   unfinished?(): void;
   /** An operation that had failed after its commit point is finished. */
   published?(operation: OperationId): void;
   /** That path had lost its baton, which was made anew. */
-  batonMended?(path: FilePath): void;
+  batonRepaired?(path: FilePath): void;
   /** A barrier has not passed for a long time; undefined once one has. */
   barrierHeld?(error: Error | undefined): void;
   /** This replica has completed the upgrade to format 3. */
@@ -153,16 +153,16 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     onHeld: (heldMs) => listener.held?.(heldMs),
   });
   // Before dead incarnations are closed, which would hide how long the volume was not served.
-  if (dependencies.timeNotes) await time.look();
+  if (dependencies.timeNotes) await time.check();
   index.restOn(journals);
   const resolver = new Resolver(volume, journals);
-  const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
+  const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonRepaired);
   batons.seemsLost.subscribe((path, operation) => lostBatons.check(path, operation));
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
   );
 
-  const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
+  const files = new Files(volume, batons, heads, new FileLineage(volume, journals, batons, heads));
   const listing = new Listing(volume, files, config.listEntriesMax);
   const revisions = new Revisions(index, batons, heads, resolver, files);
   const outcomes = new Outcomes(index, journals, heads, revisions);
@@ -209,7 +209,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     incarnation.id,
     listener.clock ?? { differs: () => undefined, agrees: () => undefined, ahead: () => undefined },
   );
-  await clock.look();
+  await clock.check();
   const commit = new Commit(heads, announcer, clock, volume.kind);
   const pipeline = new Pipeline(
     {
@@ -230,13 +230,13 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   // The index may be all that shows a lost baton, so the look takes its hint. A failure proves nothing.
   const isUnknown = (path: FilePath): Promise<boolean> =>
     batons
-      .look(path, () => index.headOf(path))
+      .probe(path, () => index.headOf(path))
       .then(
         (baton) => !baton,
         () => false,
       );
-  const budget = new Budget(index, journals.packed, durable, config, isUnknown);
-  const rebuild = new Rebuild(
+  const budget = new IndexBudget(index, journals.packed, durable, config, isUnknown);
+  const rebuild = new IndexRebuild(
     index,
     journals,
     checkpoints,
@@ -268,7 +268,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     listener.stuck,
     async (dead) => {
       // After a failure the next capture does this.
-      await captures.tidings.catchUp(dead).catch(() => undefined);
+      await captures.notifier.catchUp(dead).catch(() => undefined);
       await listener.died?.(dead);
     },
   );

@@ -9,7 +9,7 @@ import type { Components } from "./assembly.js";
 export async function handOver(
   { engine, notices, audit, peers }: Components,
   config: { readonly drainGraceMs: number },
-  endUpkeep: () => Promise<void>,
+  endBackground: () => Promise<void>,
   log: Logger,
 ): Promise<void> {
   const { announcer, checkpointer, writer, leases, survivor } = engine;
@@ -17,7 +17,7 @@ export async function handOver(
   await leases.quiet(limit);
   await engine.batons.kept.passAllOn();
   await announcer.drained(limit);
-  await endUpkeep();
+  await endBackground();
   await peers.setConnected(false).catch(() => undefined);
   notices.incidents.recordOpen();
   await notices.incidents.written();

@@ -20,7 +20,7 @@ import { createHistoryMark, HISTORY_MARK, isMarkOf, readHistoryMark } from "../s
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
 import { lockFile } from "../volume/fill/target.js";
 import { HISTORY_NAMES } from "../volume/history-root.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import { bytesBelow, closeToOthers, removeAll, StoreCopy } from "../volume/store-copy.js";
 import { HistoryRootError, type Roots, succeeded, type Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
@@ -118,7 +118,7 @@ export class HistoryMove {
       throw new HistoryRootError("Its .safefile has a directory history, which does not count. Move that away first.");
     let sizeBytes = 0;
     for (const name of await this.names()) sizeBytes += await bytesBelow(source.control(name));
-    const { freeBytes } = await target.space!().room();
+    const { freeBytes } = await target.space!().capacity();
     if (sizeBytes > freeBytes)
       throw new HistoryRootError(
         `The history needs ${sizeText(sizeBytes)}, and ${sizeText(freeBytes)} is free there. Free some space.`,

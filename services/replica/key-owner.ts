@@ -13,7 +13,7 @@ import type { Volume } from "../volume/volume.js";
 
 /** For how many heartbeats another replica is watched, and how often within each. */
 const BEATS = 3;
-const LOOKS_PER_BEAT = 20;
+const POLLS_PER_BEAT = 20;
 /** GlusterFS shows the times of a file as they were up to a second ago, so a heartbeat may not show for that long. */
 const CACHED_MS = 3_000;
 
@@ -38,7 +38,7 @@ export class KeyOwner {
   /** Throws INDEX_UNAVAILABLE. */
   async isThisVolume(index: Index, own?: IncarnationId): Promise<boolean> {
     // Redis comes first: an incarnation is on the volume before it is there.
-    const { mounts, watermarks } = await index.roll.read();
+    const { mounts, watermarks } = await index.membership.read();
     const isNew = (id: IncarnationId): boolean => id !== own && !this.cleared.has(id);
     const open = (await membersOf(this.volume)).filter(isNew);
     const known = new Set<string>([...open, ...((await this.volume.list(this.volume.control("closed"))) ?? [])]);
@@ -67,10 +67,10 @@ export class KeyOwner {
       if (beat !== undefined) watched.push({ id, touchedMs, beats: new Set([beat]) });
     }
     const shownMs = performance.now() + (this.volume.kind === "network" ? CACHED_MS : 0);
-    for (let look = 0; look < BEATS * LOOKS_PER_BEAT && watched.length > 0; ) {
+    for (let attempt = 0; attempt < BEATS * POLLS_PER_BEAT && watched.length > 0; ) {
       const mayBeCached = performance.now() < shownMs;
-      if (!mayBeCached) look += 1;
-      await sleep(this.limits.heartbeatMs / LOOKS_PER_BEAT);
+      if (!mayBeCached) attempt += 1;
+      await sleep(this.limits.heartbeatMs / POLLS_PER_BEAT);
       for (const { id, touchedMs, beats } of watched) {
         const beat = await index.lastBeat(id);
         if (beat !== undefined) beats.add(beat);

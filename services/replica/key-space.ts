@@ -62,10 +62,10 @@ export class KeySpace {
     const open = await membersOf(this.volume);
     try {
       // Before the look, so that of two copies that start at once, one sees the other.
-      if (open.includes(own)) await index.roll.add(own, this.mount);
+      if (open.includes(own)) await index.membership.add(own, this.mount);
       if (this.isJudged) return undefined;
       if (!(await this.owner.isThisVolume(index, own))) {
-        await index.roll.remove([own]);
+        await index.membership.remove([own]);
         this.volumeId = this.nextId();
         await this.store();
         return "another copy of the volume uses its keys in Redis; the next start takes other keys";
@@ -81,7 +81,7 @@ export class KeySpace {
   /** This incarnation stands for those that were closed before it. */
   private async dropClosed(index: Index): Promise<void> {
     const closed = new Set(await this.volume.list(this.volume.control("closed")));
-    await index.roll.remove([...(await index.roll.read()).mounts.keys()].filter((id) => closed.has(id)));
+    await index.membership.remove([...(await index.membership.read()).mounts.keys()].filter((id) => closed.has(id)));
   }
 
   /** False also when Redis does not answer. */

@@ -19,10 +19,10 @@ interface Around {
 export function buildMirror(engine: Engine, config: Config, { report, incidents, log, ...outside }: Around): Mirror {
   const mirror = new Mirror(engine, { ...outside, keys: engine.history.packs.keys }, config, {
     ...report,
-    fetched: (place) => {
-      const message = `${place} was damaged or missing, and was fetched from the mirror. Check the disk, and what else writes to .safefile.`;
-      log.warn({ file: place }, "a file was fetched from the mirror");
-      incidents.report({ kind: "CORRUPTION", message }, `verify ${place}`);
+    fetched: (controlPath) => {
+      const message = `${controlPath} was damaged or missing, and was fetched from the mirror. Check the disk, and what else writes to .safefile.`;
+      log.warn({ file: controlPath }, "a file was fetched from the mirror");
+      incidents.report({ kind: "CORRUPTION", message }, `verify ${controlPath}`);
     },
     harmed: (what) => {
       const message = `The mirror ${outside.store.url} ${what}. The present history is shipped anew, but earlier states may be gone or lack files. Check that it is mounted, who may change it, and the lifecycle rules of a bucket.`;

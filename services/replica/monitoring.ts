@@ -2,14 +2,14 @@ import type { Logger } from "pino";
 import type { CertificateEnds } from "../access/certificate-ends.js";
 import type { Config } from "../config/config.js";
 import { DrainingError, redisServer } from "../errors/index.js";
-import { everyone } from "../locks/client-locks/seen.js";
+import { listLeases } from "../locks/client-locks/lease-queries.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import { until, within } from "../model/waiting.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
 import { type Gauges, ReportRecorder } from "../monitoring/report/recorder.js";
-import { type RedisState, Reports, type Sources } from "../monitoring/report/reports.js";
+import { type RedisState, type ReportSources, Reports } from "../monitoring/report/reports.js";
 import { Roster } from "../monitoring/report/roster.js";
 import { Windows } from "../monitoring/report/windows.js";
 import { exportFailures } from "../monitoring/telemetry/export-failures.js";
@@ -39,7 +39,7 @@ export interface Monitored {
   readonly endpoint: Endpoint | undefined;
   readonly certificates: CertificateEnds;
   readonly dependencies: DependencyReport;
-  lookAtIssuers(): Promise<void>;
+  checkIssuers(): Promise<void>;
   underWay(): Pick<Gauges, "streams" | "restores">;
 }
 
@@ -75,14 +75,14 @@ export class Monitoring {
         if (!state.hasRecovered) throw new Error("the history is counted once the volume is recovered");
         return await count();
       }, COUNT_PAUSE_FACTOR);
-    const sources: Sources = {
+    const sources: ReportSources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),
       backup: ofHistory(() => engine.history.usage()),
       backupBytes: ofHistory(() => engine.history.sizes()),
       incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
       locks: new Probe(async () => {
-        const rows = await everyone(leases.quorum);
+        const rows = await listLeases(leases.quorum);
         const held = rows.filter(({ state }) => state === "holding").length;
         return { held, waiting: rows.length - held };
       }),
@@ -115,11 +115,11 @@ export class Monitoring {
   }
 
   /** They begin before the volume is recovered, so that other replicas show a long recovery. */
-  get chores() {
+  get periodicWork() {
     const { webhook } = this;
     return {
       "writing the figures of the report": () => this.tick(),
-      "the check of certificates, issuers and exports": () => this.lookAtDependencies(),
+      "the check of certificates, issuers and exports": () => this.checkDependencies(),
       "the search for events of the webhook": webhook && (() => webhook.tick()),
     };
   }
@@ -129,7 +129,7 @@ export class Monitoring {
     const { host } = this.parts.engine.incarnation.host.identity;
     const address = addresses.find((each) => !each.startsWith("unix:")) ?? addresses[0];
     this.address = address?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, host);
-    this.parts.certificates.look();
+    this.parts.certificates.poll();
   }
 
   /** Shows a new state to the other replicas at once. When that fails, the next tick does it. */
@@ -158,10 +158,10 @@ export class Monitoring {
     return this.recorder.tick();
   }
 
-  private async lookAtDependencies(): Promise<void> {
-    this.parts.certificates.look();
-    exportFailures.tell(this.parts.dependencies);
-    await this.parts.lookAtIssuers();
+  private async checkDependencies(): Promise<void> {
+    this.parts.certificates.poll();
+    exportFailures.reportTo(this.parts.dependencies);
+    await this.parts.checkIssuers();
   }
 
   private get state(): Gauges["state"] {

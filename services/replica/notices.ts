@@ -1,6 +1,6 @@
 import { redisFailureIn, SafeOperationError } from "../errors/index.js";
 import { ManifestLostError } from "../history/manifest/witness.js";
-import type { Rebuilt } from "../index/feed/rebuild.js";
+import type { RebuiltIndex } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import { Emitter } from "../model/emitter.js";
 import type { Operation } from "../model/operation-request.js";
@@ -125,7 +125,7 @@ export class Notices {
     this.incidents.report({ kind: "REPLAY", message: path ? message + left : message, path });
   }
 
-  rebuilt({ paths, records }: Rebuilt): void {
+  rebuilt({ paths, records }: RebuiltIndex): void {
     if (records === 0) return; // A new volume has no index yet.
     // Replicas drop the index themselves, too, and the one that rebuilds it cannot tell who did.
     const message = `The index of ${paths} paths was rebuilt from the volume, and nothing is lost. That is expected after a repair, a rebuild or an upgrade. Otherwise check whether Redis has restarted or evicts keys, or whether one of its servers has failed.`;
@@ -137,7 +137,7 @@ export class Notices {
     this.incidents.report({ kind: "INDEX", message });
   }
 
-  batonMended(path: string): void {
+  batonRepaired(path: string): void {
     const message = `The ownership record of ${path} was missing in .safefile/batons, and was made anew from the journals. No revision is lost. Find out what removes files there.`;
     this.incidents.report({ kind: "CORRUPTION", message, path }, "baton");
   }
@@ -238,7 +238,8 @@ export class Notices {
 
 /** Whether the advice of `known` no longer holds. Of several obstacles, each try may meet another one first. */
 function isOutdatedBy(known: SafeOperationError, now: SafeOperationError): boolean {
-  const [before, after] = [known.cause, now.cause];
+  const before = known.cause;
+  const after = now.cause;
   if (!(before instanceof UnpublishedError && after instanceof UnpublishedError)) return false;
   const [path] = before.paths;
   return path === after.paths[0] ? before.remedy !== after.remedy : !after.paths.includes(path);

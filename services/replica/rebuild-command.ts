@@ -3,8 +3,8 @@ import { NamedFileError } from "../config/named-files.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { PackKeyError } from "../history/store/locked-packs.js";
 import { alarmLinesOf } from "../mirror/rebuild/alarms.js";
-import { type Rebuilt, rebuild } from "../mirror/rebuild/rebuild.js";
-import { many, type Progress, RebuildReport, sizeText, timeText } from "../mirror/rebuild/report.js";
+import { type RebuiltVolume, rebuild } from "../mirror/rebuild/rebuild.js";
+import { many, type RebuildProgress, RebuildReport, sizeText, timeText } from "../mirror/rebuild/report.js";
 import { otherWayOf, RebuildRefusedError, type RebuildRequest } from "../mirror/rebuild/request.js";
 import { MirrorFileUnreadableError } from "../mirror/stores/store.js";
 import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
@@ -21,7 +21,7 @@ const PROGRESS_MS = { terminal: 250, log: 5_000 };
 const REFUSALS = [RebuildRefusedError, VolumeRefusedError, NamedFileError, FormatError, PackRefusedError, PackKeyError];
 const CLEAR_LINE = "\r\u001b[K";
 
-function progressText({ step, done, doneBytes, total, totalBytes }: Progress): string {
+function progressText({ step, done, doneBytes, total, totalBytes }: RebuildProgress): string {
   const share = `${Math.floor((100 * doneBytes) / Math.max(1, totalBytes))} % of ${sizeText(totalBytes)}`;
   const of = (noun: string): string => `${done.toLocaleString("en")} of ${many(total, noun)}`;
   if (step === "search") return total === 0 ? "listing the mirror" : `looking for the state: ${of("state")}`;
@@ -31,7 +31,7 @@ function progressText({ step, done, doneBytes, total, totalBytes }: Progress): s
   return step === "write" ? `writing the live files: ${share}, ${of("file")}` : "flushing";
 }
 
-function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: number): string[] {
+function summaryOf(rebuilt: RebuiltVolume, root: string, losses: number, tookMs: number): string[] {
   const { files, links, directories, sizeBytes, unrecorded, unowned, manifest, tree, snapshot, behindHeads } = rebuilt;
   const revisions = manifest.packs.reduce((sum, { counts, changes }) => sum + (counts?.revisions ?? changes), 0);
   const entries = [many(links, "link"), many(directories, "directory", "directories")];
@@ -63,7 +63,7 @@ function summaryOf(rebuilt: Rebuilt, root: string, losses: number, tookMs: numbe
   return lines.filter((line) => typeof line === "string");
 }
 
-function inPlaceLines({ timeMs, rebuiltMs = timeMs, schedules, keepsFiles, keepsHistory }: Rebuilt): string[] {
+function inPlaceLines({ timeMs, rebuiltMs = timeMs, schedules, keepsFiles, keepsHistory }: RebuiltVolume): string[] {
   const lines = [
     keepsHistory
       ? `The history may lack changes after ${timeText(timeMs)}, also those that a capture has found.`

@@ -8,9 +8,9 @@ import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { Replay, type Replayed } from "../storage/recovery/replay.js";
 import { hasControl } from "../volume/is-volume.js";
 import type { Volume } from "../volume/volume.js";
+import { OfflineSession } from "./offline-session.js";
 import { readPackKeys } from "./pack-keys.js";
 import { assertServable } from "./storage.js";
-import { Visit } from "./visit.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
@@ -36,10 +36,10 @@ async function recover(volume: Volume, config: Config): Promise<Recovered> {
   const standing = await new Generations(volume).bootState();
   if (standing !== "BEHIND") return standing;
   await assertServable(volume, { keys: await readPackKeys(config) });
-  return await Visit.run(volume, config, async (visit) => {
-    const storage = await visit.storage();
+  return await OfflineSession.run(volume, config, async (session) => {
+    const storage = await session.storage();
     await new RepairMark(volume).assertNotBegun();
-    const parts = { ...storage, volume, incarnation: visit.incarnation };
+    const parts = { ...storage, volume, incarnation: session.incarnation };
     const replay = new Replay(parts, new Closing(volume, storage.batons), config.recoverParallel);
     // Without a result, another process has recovered the volume meanwhile.
     return (await replay.runIfNeeded()) ?? "CURRENT";

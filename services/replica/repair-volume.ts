@@ -5,16 +5,16 @@ import { PackRefusedError } from "../history/packs/pack.js";
 import { Packs } from "../history/packs/packs.js";
 import { assertNewTreeMayBegin, openPaired } from "../history/pairing.js";
 import { buildHeads } from "../history/writers/build.js";
-import { mendFormat } from "../integrity/repair/format-file.js";
+import { repairFormat } from "../integrity/repair/format-file.js";
 import { surveyManifests } from "../integrity/repair/manifest-survey.js";
-import type { PackOptions } from "../integrity/repair/pack-choice.js";
+import type { PackChoiceOptions } from "../integrity/repair/pack-choice.js";
 import { repair } from "../integrity/repair/repair.js";
 import { RepairRefusedError, Report } from "../integrity/repair/report.js";
+import { DamagedStore } from "../mirror/damaged-store.js";
 import { rebuildAdvice } from "../mirror/lost-volume.js";
 import { MirrorReader } from "../mirror/reader.js";
 import { MirrorRepair } from "../mirror/repair.js";
-import type { State } from "../mirror/state.js";
-import { StoreRemains } from "../mirror/store-remains.js";
+import type { MirrorState } from "../mirror/state.js";
 import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../mirror/stores/store.js";
 import type { OperationId } from "../model/operation.js";
@@ -29,12 +29,12 @@ import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { describeForeign } from "../volume/foreign-names.js";
 import { hasControl } from "../volume/is-volume.js";
 import { Reserve } from "../volume/reserve.js";
-import { fromReserve } from "../volume/spending.js";
+import { fromReserve } from "../volume/reserve-use.js";
 import { unless, type Volume } from "../volume/volume.js";
+import { OfflineSession } from "./offline-session.js";
 import { readPackKeys } from "./pack-keys.js";
-import { Visit } from "./visit.js";
 
-export interface RepairOptions extends PackOptions {
+export interface RepairOptions extends PackChoiceOptions {
   readonly dryRun: boolean;
 }
 
@@ -66,7 +66,7 @@ export async function repairVolume(config: Config, options: RepairOptions, print
     const { volume } = await Reserve.open(real, config);
     // A full volume that no replica can serve could never be emptied (I20).
     await fromReserve(async () => {
-      const format = await mendFormat(volume, await surveyManifests(volume), report, mirrored);
+      const format = await repairFormat(volume, await surveyManifests(volume), report, mirrored);
       const { roots } = volume;
       if (roots && !(await readHistoryMark(roots)))
         await report.step(`write ${roots.historyPath}/${HISTORY_MARK}, which is damaged or missing`, () =>
@@ -76,7 +76,7 @@ export async function repairVolume(config: Config, options: RepairOptions, print
       if (missing.length > 0)
         await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
       const work = { volume, config, format, options, report, store, mirrored, packs: new Packs(volume, { keys }) };
-      await (options.dryRun ? mend(work, undefined) : mendAlone(work, members));
+      await (options.dryRun ? runRepair(work, undefined) : repairAlone(work, members));
     });
     return report;
   } finally {
@@ -94,19 +94,19 @@ interface Work {
   readonly packs: Packs;
   readonly store: MirrorStore | undefined;
   /** The newest state in the mirror, which may be that of another volume. */
-  readonly mirrored: State | undefined;
+  readonly mirrored: MirrorState | undefined;
 }
 
 /** `dead` are the members of which the caller knows that they do not run. */
-async function mendAlone(work: Work, dead: readonly string[]): Promise<void> {
+async function repairAlone(work: Work, dead: readonly string[]): Promise<void> {
   const { volume, config } = work;
   const mark = new RepairMark(volume);
-  await Visit.run(volume, config, async (visit) => {
+  await OfflineSession.run(volume, config, async (session) => {
     const isFirst = await mark.begin();
     try {
-      const late = (await membersLeft(volume)).filter((id) => id !== visit.incarnation.id && !dead.includes(id));
+      const late = (await membersLeft(volume)).filter((id) => id !== session.incarnation.id && !dead.includes(id));
       if (late.length > 0) throw new RepairRefusedError("a replica or another repair has just started. Stop it first");
-      await mend(work, visit);
+      await runRepair(work, session);
       await volume.syncAll();
     } catch (error) {
       // No step leaves the volume worse than it was, so a repair that fails keeps no replica from starting.
@@ -119,11 +119,11 @@ async function mendAlone(work: Work, dead: readonly string[]): Promise<void> {
 }
 
 /** Without a visit nothing can be written. */
-async function mend(work: Work, visit: Visit | undefined): Promise<void> {
+async function runRepair(work: Work, session: OfflineSession | undefined): Promise<void> {
   const { volume, config, format, options, report, packs } = work;
-  const writing = (): Visit => {
-    if (!visit) throw new Error("a dry run has tried to change the volume");
-    return visit;
+  const writing = (): OfflineSession => {
+    if (!session) throw new Error("a dry run has tried to change the volume");
+    return session;
   };
   const dependencies = {
     volume,
@@ -138,9 +138,9 @@ async function mend(work: Work, visit: Visit | undefined): Promise<void> {
         { acceptsLoss: true, lost },
       );
     },
-    mendLostBatons: async () => {
+    repairLostBatons: async () => {
       const { journals, batons } = await writing().storage();
-      await new LostBatons(volume, journals, batons, writing().incarnation).mend();
+      await new LostBatons(volume, journals, batons, writing().incarnation).repair();
     },
   };
   await fetchFromMirror(work, () => writing().incarnation.nextOperation());
@@ -168,7 +168,8 @@ async function fetchFromMirror(
 
 /** Returns the newest state. Throws RepairRefusedError where a repair would give up what the mirror may have. */
 async function consultMirror(volume: Volume, config: Config, reader: MirrorReader, report: Report) {
-  const [format, { current }] = [await unless(["EIO"], formatLeft(volume)), await surveyManifests(volume)];
+  const format = await unless(["EIO"], formatLeft(volume));
+  const { current } = await surveyManifests(volume);
   if (format && (isUnfinished(format) || !formatAllows(format, "mirror"))) return undefined;
   const state = await reader.newest().catch((error: unknown) => {
     if (!isMirrorAway(error)) throw error;
@@ -184,7 +185,7 @@ async function consultMirror(volume: Volume, config: Config, reader: MirrorReade
     );
   const isSameVolume = (format ?? state.format).volumeId === state.format.volumeId;
   if (current && isSameVolume && numberOf(current.name) < state.epoch) throw refusal("its store is an older copy");
-  const remains = new StoreRemains(volume);
+  const remains = new DamagedStore(volume);
   if (format || !(await unless(["EIO"], remains.isWiped()))) return state;
   // A rebuild would lose these.
   for await (const _record of remains.recordsSince(state.endMs)) return state;

@@ -18,14 +18,14 @@ import { Timetable } from "../scheduler/timetable.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
-import { pulse } from "../volume/pulse.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
+import { stallDetector } from "../volume/stall-detector.js";
 import { assemble, type Components } from "./assembly.js";
 import { Availability } from "./availability.js";
+import { BackgroundWork } from "./background-work.js";
 import { handOver } from "./hand-over.js";
 import { READS } from "./reads.js";
 import type { ReplicaState } from "./state.js";
-import { Upkeep } from "./upkeep.js";
 
 const DRAIN_STEP_MS = 10;
 /** How many times as long as an attempt to recover a full volume the pause after it is. */
@@ -71,7 +71,7 @@ export class Replica implements ReplicaState {
   private drainedByMs = 0;
   components!: Components;
   private availability!: Availability;
-  private upkeep!: Upkeep;
+  private background!: BackgroundWork;
   private timetable!: Timetable;
   private old: OldReplicas | undefined;
   /** Work beside the timetable that ends when the replica drains. */
@@ -99,33 +99,33 @@ export class Replica implements ReplicaState {
     const replica = new Replica(config, log, leave, onDrained, onRefused);
     replica.components = await assemble(config, log, replica);
     replica.availability = new Availability(replica.components, replica, config, log);
-    replica.upkeep = new Upkeep(replica.components, config, log);
+    replica.background = new BackgroundWork(replica.components, config, log);
     replica.timetable = replica.makeTimetable();
     return replica;
   }
 
   private makeTimetable(): Timetable {
     const { engine, notices } = this.components;
-    const chores = {
-      ...this.upkeep.chores,
+    const periodicWork = {
+      ...this.background.periodicWork,
       heartbeat: () => this.beat(),
       "the check of Redis": () => this.availability.checkRedis(),
       "the check of the store": () => this.availability.checkStore(),
       "the claim of the keys in Redis": () => this.claimKeys(),
       "the search for old replicas": () => this.giveWayToOld(),
       "the check of the volume": () => {
-        this.lookAtVolume();
+        this.checkVolume();
         this.availability.report();
       },
     };
     const ends = { drain: this.draining.signal, close: this.closing.signal, exit: this.exiting.signal };
     const onFailed = (name: PeriodicName, error: unknown, isRepeat: boolean): void => {
       // Monitoring never disturbs the replica, and its failure is logged once.
-      const isMonitoring = name in this.components.monitoring.chores;
+      const isMonitoring = name in this.components.monitoring.periodicWork;
       if (!isMonitoring) notices.failed(error);
       if (!isMonitoring || !isRepeat) this.log.warn({ error: String(error) }, `${name} failed; it is tried again`);
     };
-    return new Timetable(engine.scheduler, chores, this.config, ends, onFailed);
+    return new Timetable(engine.scheduler, periodicWork, this.config, ends, onFailed);
   }
 
   get id(): string {
@@ -188,7 +188,7 @@ export class Replica implements ReplicaState {
   }
 
   private async giveWayToOld(): Promise<void> {
-    const found = this.recovered && (await this.old?.look());
+    const found = this.recovered && (await this.old?.poll());
     if (!(found instanceof OldReplicaError) || this.draining.signal.aborted) return;
     this.isGivingWay = true;
     this.onRefused(found);
@@ -214,7 +214,7 @@ export class Replica implements ReplicaState {
   /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
   private async takePart(): Promise<void> {
     const { engine, mirror } = this.components;
-    await this.withRetries(() => this.upkeep.recoverOthers());
+    await this.withRetries(() => this.background.recoverOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
     // No change comes before the chain of the audit trail, or before the reserve.
@@ -276,7 +276,7 @@ export class Replica implements ReplicaState {
 
   private async beat(): Promise<void> {
     const { incarnation } = this.components.engine;
-    const isAlive = await pulse.probe(() => incarnation.beat());
+    const isAlive = await stallDetector.probe(() => incarnation.beat());
     if (!isAlive && !this.closing.signal.aborted) {
       this.leave(await this.components.guard.explain("this replica was declared dead by another replica"));
       return;
@@ -289,13 +289,13 @@ export class Replica implements ReplicaState {
    * Refuses calls while the volume does not answer, and answers those that wait for it. Their threads hang, but the
    * event loop does not, so health checks go on (I14).
    */
-  private lookAtVolume(): void {
-    const isSilent = this.recovered && pulse.silentMs > this.config.volumeSilentMs;
+  private checkVolume(): void {
+    const isSilent = this.recovered && stallDetector.silentMs > this.config.volumeSilentMs;
     if (isSilent === this.silent) return;
     this.silent = isSilent;
     const { server, notices } = this.components;
     if (isSilent) {
-      this.log.error({ pending: pulse.pending }, "the volume does not answer; calls are refused until it does");
+      this.log.error({ pending: stallDetector.pending }, "the volume does not answer; calls are refused until it does");
       notices.volumeSilent();
       server.calls.answerAll(new VolumeUnavailableError(new Error("it does not answer")));
     } else {
@@ -336,11 +336,11 @@ export class Replica implements ReplicaState {
     server.calls.abortChanges();
     await this.untilIdle(this.config.drainGraceMs / 2);
     const aborted = Math.min(underWay, notices.aborted + this.changes);
-    const endUpkeep = async (): Promise<void> => {
+    const endBackground = async (): Promise<void> => {
       this.closing.abort();
       await Promise.all([this.timetable.ended(), ...this.ending]);
     };
-    const handing = handOver(this.components, this.config, endUpkeep, this.log);
+    const handing = handOver(this.components, this.config, endBackground, this.log);
     await within(this.config.drainGraceMs / 2, handing).catch((error: unknown) =>
       this.log.warn({ error: String(error) }, "another replica has to resolve what is left of this one"),
     );

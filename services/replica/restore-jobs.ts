@@ -4,7 +4,7 @@ import { jobLease } from "../jobs/job-lease.js";
 import { type JobAccess, jobRights } from "../jobs/job-rights.js";
 import { recording } from "../monitoring/audit/changes.js";
 import type { Archives } from "../restore/archives.js";
-import type { Job } from "../restore/job.js";
+import type { RestoreJob } from "../restore/job.js";
 import type { RestoreRequest } from "../restore/request.js";
 import { RestoreStore } from "../restore/restore-store.js";
 import { Restores } from "../restore/restores.js";
@@ -27,7 +27,10 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
   const submit = trail
     ? recording(trail, engine.submit, ({ isImport = false }) => ({ method: methodOf(isImport), paths: [] }))
     : engine.submit;
-  const auditDrops = async ({ id, traceId, request: { identity } }: Job, drops: readonly Drop[]): Promise<void> => {
+  const auditDrops = async (
+    { id, traceId, request: { identity } }: RestoreJob,
+    drops: readonly Drop[],
+  ): Promise<void> => {
     const paths = [...new Set(drops.map(({ path }) => path))];
     const note = `dropped to make room, in job ${id}`;
     trail?.record({ kind: "call", method: methodOf(false), identity, traceId, paths, note, outcome: "COMMITTED" });

@@ -2,9 +2,10 @@ import type { Logger } from "pino";
 import type { Access } from "../access/access.js";
 import { adminService } from "../api/admin/service.js";
 import { captureService } from "../api/capture/service.js";
+import { ContentSender } from "../api/content-sender.js";
 import type { ApiDependencies } from "../api/dependencies.js";
 import { withDeployedPaths } from "../api/deployed/services.js";
-import { Copies } from "../api/file-ops/copies.js";
+import { CopySources } from "../api/file-ops/copies.js";
 import { fileOpsService } from "../api/file-ops/service.js";
 import { Calls } from "../api/grpc/call.js";
 import { Server } from "../api/grpc/server.js";
@@ -12,7 +13,6 @@ import type { Services } from "../api/grpc/services.js";
 import { historyService } from "../api/history/service.js";
 import { lockService } from "../api/locks/service.js";
 import { Mutations } from "../api/mutations.js";
-import { Reading } from "../api/reading.js";
 import { recoveryService } from "../api/recovery/service.js";
 import { snapshotService } from "../api/snapshots/service.js";
 import { treeService } from "../api/trees/service.js";
@@ -24,7 +24,7 @@ import type { Mirror } from "../mirror/mirror.js";
 import { type Audit, buildAudit } from "../monitoring/audit/audit.js";
 import { MoveEndFinder } from "../read/query/move-ends.js";
 import { Trees } from "../read/query/tree.js";
-import { Chains } from "../read/watch/chains.js";
+import { ChangeChains } from "../read/watch/chains.js";
 import { Feed } from "../read/watch/feed.js";
 import { Watches } from "../read/watch/watches.js";
 import { Exports } from "../restore/tar/exports.js";
@@ -95,7 +95,7 @@ export function serve(
     engine.contents,
   );
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
-  const chains = new Chains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
+  const chains = new ChangeChains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
   const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
   const onBroken = (broken: Broken, traceId: string): Promise<void> => {
@@ -119,9 +119,9 @@ export function serve(
     replica: state,
     aborting: state.aborting,
     mutations,
-    copies: new Copies(files, revisions),
+    copies: new CopySources(files, revisions),
     trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
-    reading: new Reading(volumeName, files, revisions, engine.store, defaultOwnershipOf(config.volumeRoot)),
+    reading: new ContentSender(volumeName, files, revisions, engine.store, defaultOwnershipOf(config.volumeRoot)),
     moveEnds: new MoveEndFinder(journals, revisions),
     watches,
     past: engine,
@@ -132,7 +132,7 @@ export function serve(
     captureJobs: capturing.jobs,
     schedules: capturing.schedules,
     status: capturing.status,
-    lookout: capturing.lookout,
+    captureGuard: capturing.captureGuard,
     alarms: capturing.alarms,
     excludeCheck: capturing.excludeCheck,
     lockFeed: new LockFeed(leases, clientLocks.records, config),

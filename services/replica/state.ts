@@ -1,9 +1,9 @@
 import type { Drains } from "../api/dependencies.js";
-import type { Gate } from "../api/mutations.js";
+import type { ChangeGate } from "../api/mutations.js";
 import type { SafeOperationError } from "../errors/index.js";
 
 /** The replica, as far as its parts depend on its state. */
-export interface ReplicaState extends Gate, Drains {
+export interface ReplicaState extends ChangeGate, Drains {
   /** Aborted when changes that have not reached the journal must stop. */
   readonly aborting: AbortSignal;
   readonly volumeAnswers: boolean;

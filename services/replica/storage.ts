@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import type { Config } from "../config/config.js";
 import { ColdHeads } from "../history/coordination/cold-heads.js";
-import { RecordedContents } from "../history/loans/revision-contents.js";
+import { RecordedContents } from "../history/deltas/revision-contents.js";
 import { assertCurrent } from "../history/manifest/evidence.js";
 import { Manifests } from "../history/manifest/manifests.js";
 import { Packs } from "../history/packs/packs.js";
@@ -16,11 +16,11 @@ import { OpenOperations } from "../storage/journal/open-operations.js";
 import { JournalWriter } from "../storage/journal/writer.js";
 import { Store } from "../storage/objects/store.js";
 import { Batons } from "../storage/protocol/batons.js";
+import { openFastPath } from "../storage/protocol/fast-path/fast-path.js";
 import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
-import { openLane } from "../storage/protocol/lane/lane.js";
 import type { IndexedHead } from "../storage/protocol/lost-changes.js";
-import { Waiting } from "../storage/protocol/waiting.js";
+import { WaitingOperations } from "../storage/protocol/waiting.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { ignoreRefusal, type Volume } from "../volume/volume.js";
 
@@ -59,7 +59,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     reserveBytes: config.journalReserveBytes,
     recordBytesMax: config.recordBytesMax,
   };
-  await openLane(volume);
+  await openFastPath(volume);
   const reported = new LRUCache<string, true>(entriesAtMost(DAMAGES_MAX));
   const onDamage = (error: unknown): void => {
     if (!reported.has(String(error))) options.onDamage?.(error);
@@ -83,9 +83,9 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     for (const each of [journals, store, archive.packs]) each.emptyCaches();
   });
   const checkpointer = new Checkpointer(journals, openOperations, checkpoints, writer, config, onCheckpointFailed);
-  manifests.struck.subscribe((id) => checkpointer.strike(id));
+  manifests.struck.subscribe((id) => checkpointer.markCut(id));
   const { instant } = manifests.known.manifest;
-  if (instant?.struck) checkpointer.strike(instant.id);
+  if (instant?.struck) checkpointer.markCut(instant.id);
   return {
     writer,
     archive,
@@ -95,7 +95,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpoints,
     checkpointer,
     batons,
-    waiting: new Waiting(volume, journals, batons),
+    waiting: new WaitingOperations(volume, journals, batons),
     heads: new Heads(volume, journals, config.headsCachedMax, batons, options.indexedHead),
     store,
   };

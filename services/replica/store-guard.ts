@@ -87,10 +87,10 @@ export class StoreGuard {
     const { engine, notices } = this.parts;
     const { incidents } = notices;
     const nowMs = Date.now();
-    for (const place of inEachRoot(engine.volume, ".")) {
-      const shown = place === "." ? ".safefile" : this.config.historyRoot;
-      const key = `mode ${place}`;
-      const opened = await closeMode(engine.volume, place);
+    for (const controlPath of inEachRoot(engine.volume, ".")) {
+      const shown = controlPath === "." ? ".safefile" : this.config.historyRoot;
+      const key = `mode ${controlPath}`;
+      const opened = await closeMode(engine.volume, controlPath);
       if (opened?.isClosed !== false) incidents.close(key);
       if (!opened || incidents.isOpen(key)) continue;
       const what = `${shown} has got mode ${opened.mode.toString(8)}, which lets other users into the history.`;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Manifests, numberOf } from "../history/manifest/manifests.js";
 import { ManifestLostError, Witness } from "../history/manifest/witness.js";
-import { StoreRemains } from "../mirror/store-remains.js";
+import { DamagedStore } from "../mirror/damaged-store.js";
 import { isMember } from "../storage/journal/members.js";
 import { formatLeft } from "../storage/protocol/format.js";
 import { readHistoryMark } from "../storage/protocol/history-mark.js";
@@ -23,7 +23,7 @@ export type StoreLoss = keyof typeof LOSSES;
 export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
   const { volume, incarnation } = engine;
   const { id } = incarnation;
-  const has = (place: string): Promise<boolean> => volume.isThere(volume.control(place));
+  const has = (controlPath: string): Promise<boolean> => volume.isThere(volume.control(controlPath));
   if (!incarnation.hasEntered) return undefined;
   if (await isHistoryLost(engine)) return "history";
   if (!(await formatLeft(volume)) && !(await identityOf(volume, id)))
@@ -37,7 +37,7 @@ export async function lossOf(engine: Engine): Promise<StoreLoss | undefined> {
 
 /** A repair makes the mark or the manifest again, if the other one is left. */
 export async function isHistoryLost({ volume }: Engine): Promise<boolean> {
-  return !!volume.roots && !(await readHistoryMark(volume.roots)) && !(await new StoreRemains(volume).manifest());
+  return !!volume.roots && !(await readHistoryMark(volume.roots)) && !(await new DamagedStore(volume).manifest());
 }
 
 /** Whether the tree is older than its history root, or both the manifest and its witness have gone back. */

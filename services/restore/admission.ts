@@ -9,19 +9,19 @@ import type { Point } from "../read/query/timeline.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
 
-export async function recordOf(
+export async function findRecord(
   { journals }: RestoreDependencies,
   operation: string,
 ): Promise<OperationRecord | undefined> {
   return isOperationId(operation) ? await journals.find(operation) : undefined;
 }
 
-export async function pointOf(
+export async function restorePointOf(
   dependencies: RestoreDependencies,
   { path, asOfMs, asOfOperation = "", snapshot }: RestoreRequest,
   askedMs: number,
 ): Promise<Point> {
-  const point = { timeMs: asOfMs, askedMs, snapshot, operation: await recordOf(dependencies, asOfOperation) };
+  const point = { timeMs: asOfMs, askedMs, snapshot, operation: await findRecord(dependencies, asOfOperation) };
   const isRebuild = !snapshot && !point.operation && asOfMs === (await dependencies.history.rebuiltMs());
   return withCaptures({ ...point, isRebuild }, path, await dependencies.history.captures());
 }
@@ -34,7 +34,7 @@ export async function checkPath(dependencies: RestoreDependencies, request: Rest
   if (tree && live) return;
   // A damaged or removed record does not refuse the request: the job reports it.
   const then = await dependencies.timeline
-    .at(path, await pointOf(dependencies, request, Date.now()))
+    .at(path, await restorePointOf(dependencies, request, Date.now()))
     .catch(ignoreUnknown);
   if (!then || then.revision?.content) return;
   const kinds = [then.revision?.kind, then.next?.kind];

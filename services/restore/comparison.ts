@@ -24,8 +24,8 @@ import { isUnowned } from "../write/pipeline/rights.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
 import type { HardLinks } from "./hard-links.js";
-import type { Intents } from "./intents.js";
-import type { Job } from "./job.js";
+import type { RestoreIntents } from "./intents.js";
+import type { RestoreJob } from "./job.js";
 import { REOPENED, reopens } from "./reopening.js";
 import type { Selected } from "./selection.js";
 import { failed, left, marked, type Step, type StepChange, stateOf, unowned } from "./step.js";
@@ -34,11 +34,11 @@ const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
-export class Comparison {
+export class RestoreComparison {
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
-    private readonly intents: Intents,
+    private readonly job: RestoreJob,
+    private readonly intents: RestoreIntents,
     private readonly directories: FoundDirectories,
     private readonly hardLinks: HardLinks,
     private readonly stop: AbortSignal,

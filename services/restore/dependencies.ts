@@ -17,14 +17,14 @@ import type { Reserve } from "../volume/reserve.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";
-import type { Job, JobLogEntry } from "./job.js";
+import type { RestoreJob, RestoreLogEntry } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import type { RestoreStore } from "./restore-store.js";
 
 export type { JobAction };
 
 /** What jobs work with. */
-export interface RestoreDependencies extends JobsDependencies<RestoreRequest, JobLogEntry>, PastParts {
+export interface RestoreDependencies extends JobsDependencies<RestoreRequest, RestoreLogEntry>, PastParts {
   readonly jobs: RestoreStore;
   readonly archive: Archive;
   readonly journals: Journals;
@@ -55,7 +55,7 @@ export interface RestoreDependencies extends JobsDependencies<RestoreRequest, Jo
     earlier(request: RequestName & { readonly isRepeatable: boolean }): Promise<OperationRecord | undefined>;
   };
   /** Takes a lease on a tree. */
-  claim(job: Job, tree: FilePath | "", signal: AbortSignal): Promise<TreeLease>;
+  claim(job: RestoreJob, tree: FilePath | "", signal: AbortSignal): Promise<TreeLease>;
   /** Throws LOCK_LOST if the request names a lock that its caller does not hold. */
   checkLock(request: RestoreRequest): Promise<void>;
 }

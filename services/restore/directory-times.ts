@@ -5,7 +5,7 @@ import type { FoundDirectories } from "../past/found-directories.js";
 import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
-import type { Job } from "./job.js";
+import type { RestoreJob } from "./job.js";
 import type { DirectoryState, Step } from "./step.js";
 
 /**
@@ -14,7 +14,7 @@ import type { DirectoryState, Step } from "./step.js";
  */
 export async function timesAfter(
   { rights }: RestoreDependencies,
-  job: Job,
+  job: RestoreJob,
   spill: Spill,
   directories: FoundDirectories,
   steps: Items<Step>,

@@ -5,7 +5,7 @@ import { type Items, mapped } from "../model/sequences.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { Job } from "./job.js";
+import type { RestoreJob } from "./job.js";
 import type { Step, StepChange } from "./step.js";
 
 /** A path that is to be one of several names of a file. */
@@ -52,7 +52,7 @@ export class HardLinks {
   /** For an undo, which meets only the paths that have changed: adds the names in its tree that have stayed as they were. */
   async addSurvivors(
     { archive, files, revisions, rights }: RestoreDependencies,
-    job: Job,
+    job: RestoreJob,
     stop: AbortSignal,
   ): Promise<void> {
     if (this.changing.size === 0) return;

@@ -9,17 +9,17 @@ import { rightsOf } from "../past/stored-rights.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { Job } from "./job.js";
+import type { RestoreJob } from "./job.js";
 import { switchIntent } from "./release-switch.js";
 import type { Step, StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
 
 /** Turns the steps of one job into intents, and says whether its caller may ask for them. */
-export class Intents {
+export class RestoreIntents {
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
+    private readonly job: RestoreJob,
   ) {}
 
   get linkRights(): LinkRights {

@@ -3,13 +3,13 @@
 import type * as jobs from "../jobs/job.js";
 import { begunBy } from "../jobs/job.js";
 import type { RestoreRequest } from "./request.js";
-import { fits, noRoomFor, type RestoreRoom } from "./room/refusal.js";
+import { fits, noSpaceForRestore, type RestoreSpace } from "./space/refusal.js";
 import type { Drop, RestoreItem } from "./step.js";
 
 export { hasEnded } from "../jobs/job.js";
 
-export type Job = jobs.Job<RestoreRequest>;
-export type JobView = jobs.JobView<RestoreRequest, JobLogEntry>;
+export type RestoreJob = jobs.Job<RestoreRequest>;
+export type RestoreView = jobs.JobView<RestoreRequest, RestoreLogEntry>;
 /** In every state, a file that failed or was not begun stays as it was. */
 export type RestoreState = jobs.JobState;
 
@@ -35,7 +35,7 @@ export interface Remarks {
   /** A few of them. */
   extraPaths?: readonly string[] | undefined;
   pointNote?: string | undefined;
-  room?: RestoreRoom | undefined;
+  room?: RestoreSpace | undefined;
 }
 
 export type RestoreProgress = typeof NO_COUNTS &
@@ -60,7 +60,7 @@ export type RestoreProgress = typeof NO_COUNTS &
   };
 
 /** The state of a job after one entry of its log. */
-export interface JobStatus extends jobs.JobStatus {
+export interface RestoreStatus extends jobs.JobStatus {
   readonly progress: RestoreProgress;
   /** The files of the plan; undefined until it is complete. Nothing is changed before that. */
   readonly plan?: { readonly name: string; readonly pages: number };
@@ -69,8 +69,8 @@ export interface JobStatus extends jobs.JobStatus {
 }
 
 /** One entry of a job's log: what was done since the entry before, and the status after it. */
-export interface JobLogEntry {
-  readonly status: JobStatus;
+export interface RestoreLogEntry {
+  readonly status: RestoreStatus;
   /** The places of those steps in the plan. */
   readonly done: readonly number[];
   readonly items: readonly RestoreItem[];
@@ -79,13 +79,13 @@ export interface JobLogEntry {
 
 export const FAILURES_MAX = 100;
 
-export const firstStatus = ({ creator }: Job): JobStatus => ({
+export const firstStatus = ({ creator }: RestoreJob): RestoreStatus => ({
   ...begunBy(creator),
   failedIn: [],
   progress: { ...NO_COUNTS, state: "RUNNING", currentPath: "", counting: true },
 });
 
-export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
+export const RESTORES: jobs.JobKind<RestoreRequest, RestoreLogEntry> = {
   noun: "restore",
   reason: "RECOVERY_RESTORE",
   idKey: "restore_id",
@@ -97,9 +97,9 @@ export const RESTORES: jobs.JobKind<RestoreRequest, JobLogEntry> = {
 };
 
 /** Owners and times of directories do not count: without root, no second run could restore them. */
-function incomplete({ job, status }: JobView): jobs.Incomplete | undefined {
+function incomplete({ job, status }: RestoreView): jobs.Incomplete | undefined {
   const { filesTotal, filesFailed, filesLeft, hardLinksNotKept = 0, room } = status.progress;
-  if (room && !fits(room)) return { cause: "no_room", sentence: noRoomFor(job.request, room).message };
+  if (room && !fits(room)) return { cause: "no_room", sentence: noSpaceForRestore(job.request, room).message };
   const files = (count: number) => `${count} ${count === 1 ? "file" : "files"}`;
   if (filesFailed > 0) {
     const advice = "Remove the causes, then run it again to do what is left.";
@@ -128,7 +128,7 @@ function incomplete({ job, status }: JobView): jobs.Incomplete | undefined {
 
 /** The request ids of a job's changes begin with this. The place of the step or the transaction in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;
-export const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
+export const requestIdOf = ({ id }: RestoreJob, position: number): string => `${requestPrefixOf(id)}${position}`;
 /** The job that a change with this request id is a part of. Callers choose their request ids, so this proves nothing. */
 export const restoreIdIn = (requestId: string): string | undefined => /^([0-9A-Z]{26}):\d+\+?$/.exec(requestId)?.[1];
-export const transactionIdOf = (job: Job, transaction: number): string => `${requestIdOf(job, transaction)}+`;
+export const transactionIdOf = (job: RestoreJob, transaction: number): string => `${requestIdOf(job, transaction)}+`;

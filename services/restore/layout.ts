@@ -8,7 +8,7 @@ import { FoundDirectories } from "../past/found-directories.js";
 import { isLeftOut } from "../read/query/listing.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { Intents } from "./intents.js";
+import type { RestoreIntents } from "./intents.js";
 import { blank, failed, isFileState, left, type Step, type StepChange } from "./step.js";
 import { waveOf } from "./waves.js";
 
@@ -45,7 +45,7 @@ export class TreeLayout {
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly spill: Spill,
-    private readonly intents: Intents,
+    private readonly intents: RestoreIntents,
     private readonly rules: LayoutRules,
     private readonly directories = new FoundDirectories(dependencies),
   ) {
@@ -59,7 +59,7 @@ export class TreeLayout {
     using sorted = await this.spill.listOf(wanted, byWave);
     for await (const batch of batchesOf(sorted, LOOK_AHEAD)) {
       stop.throwIfAborted();
-      await this.lookAhead(batch);
+      await this.prefetch(batch);
       for (const step of batch) {
         await yieldIfDue();
         for (const each of await this.fit(step).catch((error: unknown) => [failed(step, error)])) await this.add(each);
@@ -74,7 +74,7 @@ export class TreeLayout {
   }
 
   /** Looks at the parents of new entries side by side, since the steps are fitted one after the other. */
-  private async lookAhead(wanted: readonly Step[]): Promise<void> {
+  private async prefetch(wanted: readonly Step[]): Promise<void> {
     this.parents.clear();
     const over = new Set<FilePath>();
     await forEachInSlices(wanted, ({ path, change, seen }) => {
@@ -83,12 +83,12 @@ export class TreeLayout {
     });
     // A directory with a step of its own has its rights there. If that step fails, `withParents` asks for them.
     await forEachInSlices(wanted, ({ path, change }) => change?.kind === "MAKE_DIRECTORY" && over.delete(path));
-    const look = async (path: FilePath): Promise<void> => {
+    const probe = async (path: FilePath): Promise<void> => {
       if ((await this.types.has(path)) || (await this.directories.at(path))) return;
       this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };
     // The step that needs an answer meets the same error, and reports it.
-    await eachOf(over, BATCH, (path) => look(path).catch(() => undefined));
+    await eachOf(over, BATCH, (path) => probe(path).catch(() => undefined));
   }
 
   private async fit(step: Step): Promise<Step[]> {

@@ -13,18 +13,18 @@ export class OpenSteps implements AsyncIterable<Placed> {
 
   constructor(private readonly steps: Items<Step>) {}
 
-  has(place: number): boolean {
-    return ((this.done[Math.floor(place / WORD_BITS)] ?? 0) & (1 << (place % WORD_BITS))) === 0;
+  has(position: number): boolean {
+    return ((this.done[Math.floor(position / WORD_BITS)] ?? 0) & (1 << (position % WORD_BITS))) === 0;
   }
 
-  delete(place: number): void {
-    const word = Math.floor(place / WORD_BITS);
-    this.done[word] = (this.done[word] ?? 0) | (1 << (place % WORD_BITS));
+  delete(position: number): void {
+    const word = Math.floor(position / WORD_BITS);
+    this.done[word] = (this.done[word] ?? 0) | (1 << (position % WORD_BITS));
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Placed> {
-    let place = -1;
-    for await (const step of this.steps) if (this.has(++place)) yield [place, step];
+    let position = -1;
+    for await (const step of this.steps) if (this.has(++position)) yield [position, step];
   }
 
   async first(count: number): Promise<Placed[]> {

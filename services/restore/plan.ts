@@ -7,24 +7,24 @@ import { noteOn } from "../past/lacking.js";
 import { PastTree } from "../past/past-tree.js";
 import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
-import { pointOf } from "./admission.js";
-import { Comparison } from "./comparison.js";
+import { restorePointOf } from "./admission.js";
+import { RestoreComparison } from "./comparison.js";
 import { type Compared, withoutCovered, withoutNeeded } from "./contradictions.js";
 import { DatabaseLogs } from "./database-logs.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf, statesBefore } from "./directory-states.js";
 import { timesAfter } from "./directory-times.js";
 import { HardLinks } from "./hard-links.js";
-import { Intents } from "./intents.js";
-import type { Job, Remarks } from "./job.js";
+import { RestoreIntents } from "./intents.js";
+import type { Remarks, RestoreJob } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import { Parents } from "./parents.js";
 import { switchSteps, withSwitchFirst } from "./release-switch.js";
 import { type Reopening, withoutListingErrors } from "./reopening.js";
-import { Fitting } from "./room/fitting.js";
-import { fits, noRoomFor } from "./room/refusal.js";
 import type { Selected } from "./selection.js";
 import { Selection } from "./selection.js";
+import { Fitting } from "./space/fitting.js";
+import { fits, noSpaceForRestore } from "./space/refusal.js";
 import type { RestorePlan, Step } from "./step.js";
 import { withTransactions } from "./transactions.js";
 import { Undo } from "./undo.js";
@@ -44,7 +44,7 @@ export class Planner {
   /** The files that need nothing and have no step. */
   unlisted = { files: 0, bytes: 0 };
   private examined = 0;
-  private readonly intents: Intents;
+  private readonly intents: RestoreIntents;
   /** With `makeRoom`: the paths that have no step, and may have revisions to drop. */
   private stepless: SpillList<FilePath>;
   private directories: FoundDirectories;
@@ -54,13 +54,13 @@ export class Planner {
 
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
+    private readonly job: RestoreJob,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
     /** Gets the number of paths that it has looked at. */
     private readonly onExamined: (count: number) => void,
   ) {
-    this.intents = new Intents(dependencies, job);
+    this.intents = new RestoreIntents(dependencies, job);
     this.directories = new FoundDirectories(dependencies);
     this.stepless = spill.list();
     this.hardLinks = new HardLinks(spill);
@@ -77,7 +77,7 @@ export class Planner {
     const { room, batches, drops } = await fitting.run(steps, this.stepless, listed);
     this.remarks.room = room;
     if (dryRun) return { steps: await withoutListingErrors(spill, steps), after, drops, before: [] };
-    if (room && !fits(room)) throw noRoomFor(this.job.request, room);
+    if (room && !fits(room)) throw noSpaceForRestore(this.job.request, room);
     const { large, limits, history, volume } = this.dependencies;
     let hasHardLinks = false;
     using touched = await spill.setOf(steps, (step) => {
@@ -146,7 +146,7 @@ export class Planner {
     const { dependencies, job, spill } = this;
     const { request, createTimeMs } = job;
     const { target } = request;
-    const point = await pointOf(dependencies, request, createTimeMs);
+    const point = await restorePointOf(dependencies, request, createTimeMs);
     const past = new PastTree(dependencies, point, target === undefined, this.directories);
     const selection = new Selection(past, request, (path) => this.stepless.push(path));
     const logs = new DatabaseLogs(dependencies.files, past, request, (log) =>
@@ -186,7 +186,7 @@ export class Planner {
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
   private compare(selected: AsyncIterable<readonly Selected[]>): AsyncIterable<Compared> {
     const { dependencies, job, intents, directories, hardLinks, stop } = this;
-    const comparison = new Comparison(dependencies, job, intents, directories, hardLinks, stop);
+    const comparison = new RestoreComparison(dependencies, job, intents, directories, hardLinks, stop);
     const compared = mapBatches(selected, async (batch) => {
       stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);

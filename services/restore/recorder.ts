@@ -1,6 +1,6 @@
 import { Recorder } from "../jobs/recorder.js";
 import { SingleFlight } from "../model/serial.js";
-import { FAILURES_MAX, type JobLogEntry, type JobStatus, type RestoreProgress } from "./job.js";
+import { FAILURES_MAX, type RestoreLogEntry, type RestoreProgress, type RestoreStatus } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { type Drop, itemOf, type RestoreItem, type Step } from "./step.js";
 
@@ -24,7 +24,7 @@ const COUNTS = {
 } as const;
 
 /** Adds to each entry the steps that were done since the one before. */
-export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
+export class RestoreRecorder extends Recorder<RestoreRequest, RestoreLogEntry> {
   private readonly done: number[] = [];
   private readonly items: RestoreItem[] = [];
   private readonly drops: Drop[] = [];
@@ -36,9 +36,9 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     this.pace = { startMs: performance.now(), files: 0, bytes: 0, work };
   }
 
-  add(place: number, step: Step, result: Step): void {
+  add(position: number, step: Step, result: Step): void {
     const { progress, pace } = this;
-    this.done.push(place);
+    this.done.push(position);
     if (step.change) {
       pace.files += 1;
       pace.bytes += step.sizeBytes;
@@ -92,7 +92,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   }
 
   /** Drops go first. A successor finds the drop of an open step again, and would miss that of a logged one. */
-  protected override entryOf(status: JobStatus): JobLogEntry {
+  protected override entryOf(status: RestoreStatus): RestoreLogEntry {
     if (this.drops.length === 0) return this.stepsEntryOf(status);
     const drops = this.drops.slice(0, DROPS_MAX);
     const { progress } = this.status;
@@ -107,7 +107,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
   }
 
   /** Only a step takes the job further: each runner examines the files anew. */
-  private stepsEntryOf(status: JobStatus): JobLogEntry {
+  private stepsEntryOf(status: RestoreStatus): RestoreLogEntry {
     const { done, items, status: before } = this;
     const progress = { ...status.progress, ...this.rates(), ...(status.endTimeMs && { remainingMs: undefined }) };
     const hasFailures = before.progress.filesFailed < Math.min(progress.filesFailed, FAILURES_MAX);
@@ -116,7 +116,7 @@ export class RestoreRecorder extends Recorder<RestoreRequest, JobLogEntry> {
     return { status: { ...status, progress, failedIn, fruitless }, done: [...done], items: [...items] };
   }
 
-  protected override logged(entry: JobLogEntry): void {
+  protected override logged(entry: RestoreLogEntry): void {
     this.done.splice(0, entry.done.length);
     this.items.splice(0, entry.items.length);
     this.drops.splice(0, entry.drops?.length ?? 0);

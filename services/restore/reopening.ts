@@ -11,7 +11,7 @@ import { itemOf, left, type Step } from "./step.js";
 
 const LIST_AND_ENTER = 0o500;
 /** The request ids of these steps have a number that no place in a plan reaches. */
-const PLACE_MIN = 2 ** 48;
+const POSITION_MIN = 2 ** 48;
 
 export const REOPENED =
   "The service may not look into it, so a dry run cannot list what is below. The restore gives it its mode first.";
@@ -53,10 +53,10 @@ export class Reopening {
     for await (const step of steps)
       if (step.change?.reopens && !(await this.results.has(step.path))) await closed.push(step);
     const open = async (step: Step) => {
-      const place = PLACE_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
+      const position = POSITION_MIN + hash("sha256", step.path, "buffer").readUIntBE(0, 6);
       await this.results.set(
         step.path,
-        await this.restoring.carryOut({ ...step, note: undefined }, place, this.signal),
+        await this.restoring.carryOut({ ...step, note: undefined }, position, this.signal),
       );
     };
     for await (const batch of batchesOf(closed, BATCH)) await eachOf(batch, BATCH, open);

@@ -4,15 +4,15 @@ import { Jobs } from "../jobs/jobs.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { ManagedPaths } from "../past/managed-paths.js";
-import { checkPath, isKnown, recordOf } from "./admission.js";
+import { checkPath, findRecord, isKnown } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { Job, JobLogEntry, JobStatus, JobView } from "./job.js";
+import type { RestoreJob, RestoreLogEntry, RestoreStatus, RestoreView } from "./job.js";
 import type { RestoreRequest } from "./request.js";
 import { RestoreRunner } from "./runner.js";
 import type { RestoreItem } from "./step.js";
 
 /** The jobs that restore, undo and import. */
-export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
+export class Restores extends Jobs<RestoreRequest, RestoreLogEntry> {
   readonly managed: ManagedPaths;
 
   constructor(private readonly dependencies: RestoreDependencies) {
@@ -28,7 +28,7 @@ export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
   }
 
   recordOf(operation: string): Promise<OperationRecord | undefined> {
-    return recordOf(this.dependencies, operation);
+    return findRecord(this.dependencies, operation);
   }
 
   isKnown(path: FilePath): Promise<boolean> {
@@ -39,11 +39,11 @@ export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
     return checkPath(this.dependencies, request);
   }
 
-  failures({ job, status }: JobView): Promise<RestoreItem[]> {
+  failures({ job, status }: RestoreView): Promise<RestoreItem[]> {
     return this.dependencies.jobs.failures(job, status);
   }
 
-  protected newRunner(view: JobView, isResumed: boolean): RestoreRunner {
+  protected newRunner(view: RestoreView, isResumed: boolean): RestoreRunner {
     // Jobs leave most operations of a replica to its callers.
     const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / this.runners.size);
     return new RestoreRunner(this.dependencies, view, isResumed, this.draining.signal, share);
@@ -54,15 +54,15 @@ export class Restores extends Jobs<RestoreRequest, JobLogEntry> {
   }
 
   /** A job that failed before it had a plan, as during a rebuild of the index, has changed nothing. */
-  protected override answersRetries({ error, plan }: JobStatus): boolean {
+  protected override answersRetries({ error, plan }: RestoreStatus): boolean {
     return !error || plan !== undefined;
   }
 
-  protected override essenceOf({ archive }: RestoreRequest): unknown {
+  protected override canonicalFormOf({ archive }: RestoreRequest): unknown {
     return [archive?.sha256, archive?.keepOwners];
   }
 
-  protected override async release({ id, request }: Job): Promise<void> {
+  protected override async release({ id, request }: RestoreJob): Promise<void> {
     if (request.archive) await this.dependencies.archives?.remove(request);
     await this.dependencies.history.release(id);
   }

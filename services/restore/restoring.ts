@@ -13,8 +13,8 @@ import type { Spill, SpillMap } from "../volume/spill/spill.js";
 import type { Submission } from "../write/pipeline/submit.js";
 import { withLosses } from "./attribute-losses.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { Intents } from "./intents.js";
-import { type Job, requestIdOf, requestPrefixOf } from "./job.js";
+import { RestoreIntents } from "./intents.js";
+import { type RestoreJob, requestIdOf, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
 import { failed, isFileState, left, type Step, type StepChange, stateOf } from "./step.js";
 import { inTransaction } from "./transactions.js";
@@ -30,7 +30,7 @@ const SOURCE_CHANGED = "Its source has no revision, and was changed after the pl
 
 /** Carries out steps by ordinary operations. So each file is as it was or as it should become (I16). */
 export class Restoring {
-  readonly intents: Intents;
+  readonly intents: RestoreIntents;
   /** Since when every change has been refused; undefined after one that was not. */
   private refusedSinceMs: number | undefined;
   /** Why the way to a path could not be cleared. */
@@ -40,31 +40,33 @@ export class Restoring {
 
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
+    private readonly job: RestoreJob,
     readonly standing: Lease | undefined,
     isResumed: boolean,
     spill: Spill,
   ) {
     this.blocked = spill.map();
     const { undo, planId, allowWriters, overwrite } = job.request;
-    this.intents = new Intents(dependencies, job);
+    this.intents = new RestoreIntents(dependencies, job);
     this.isGuarded = Boolean(isResumed || undo || planId || allowWriters || overwrite !== "always");
   }
 
   /** Returns what became of a step. Throws when `signal` or a lost lease kept it from an end, so that it stays open. */
-  async carryOut(step: Step, place: number, signal: AbortSignal): Promise<Step> {
+  async carryOut(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const obstacle = await this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
-    const result = await this.withRetries(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
-      if (this.isEndedBy(error, signal)) throw error;
-      if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
-        return left(step, SOURCE_CHANGED);
-      if (isConflict(error)) return this.afterConflict(step, place, signal);
-      const failure = failed(step, error);
-      if (failure.error?.reason === "INTERNAL")
-        this.dependencies.warn("a file of a restore failed", this.job.id, error);
-      return failure;
-    });
+    const result = await this.withRetries(() => this.attempt(step, position, signal), signal).catch(
+      (error: unknown) => {
+        if (this.isEndedBy(error, signal)) throw error;
+        if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
+          return left(step, SOURCE_CHANGED);
+        if (isConflict(error)) return this.afterConflict(step, position, signal);
+        const failure = failed(step, error);
+        if (failure.error?.reason === "INTERNAL")
+          this.dependencies.warn("a file of a restore failed", this.job.id, error);
+        return failure;
+      },
+    );
     const isOpen = result.action === "FAILED" || result.action === "LEFT";
     if (step.serves && step.action === "DELETED" && isOpen) await this.blocked.set(step.serves, result);
     return result;
@@ -114,12 +116,12 @@ export class Restoring {
    * A capture changes the etag of the file that it stores. That is no change since the plan, and the file is kept
    * now.
    */
-  private async afterConflict(step: Step, place: number, signal: AbortSignal): Promise<Step> {
+  private async afterConflict(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const { volume, revisions } = this.dependencies;
     const stat = await volume.peek(step.path).catch(() => undefined);
     const head = stat && outsideEtagOf(stat) === step.seen ? await revisions.head(step.path) : undefined;
     if (!head?.change.captured) return await this.conflict(step);
-    return await this.carryOut({ ...step, seen: etagOf(head.record.operation), discards: false }, place, signal);
+    return await this.carryOut({ ...step, seen: etagOf(head.record.operation), discards: false }, position, signal);
   }
 
   private async conflict(step: Step): Promise<Step> {
@@ -155,7 +157,7 @@ export class Restoring {
     }
   }
 
-  private async attempt(step: Step, place: number, signal: AbortSignal): Promise<Step> {
+  private async attempt(step: Step, position: number, signal: AbortSignal): Promise<Step> {
     const { path, change, seen } = step;
     const { dependencies, job } = this;
     if (!change) {
@@ -167,7 +169,7 @@ export class Restoring {
     if (origin) return left(step, `it was moved here from ${origin}, which did not come back`);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) => {
-      const requestId = requestIdOf(job, place);
+      const requestId = requestIdOf(job, position);
       const { receipt } = await dependencies.submit({
         ...this.submission(requestId, standing, signal),
         intents: step.discards ? [] : [only],

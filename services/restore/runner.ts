@@ -3,7 +3,7 @@ import { permitOf } from "../access/shares.js";
 import { LimitExceededError, SnapshotNotFoundError } from "../errors/index.js";
 import { JobDamagedError } from "../jobs/job-files.js";
 import { isLockOver, mayPassAfterMs } from "../jobs/obstacles.js";
-import { FRUITLESS_MAX, Runner, type Summary } from "../jobs/runner.js";
+import { CRASHES_WITHOUT_PROGRESS_MAX, Runner, type Summary } from "../jobs/runner.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { memory } from "../memory/budget.js";
 import { BATCH } from "../model/batches.js";
@@ -13,12 +13,12 @@ import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import { repeatable } from "../model/sequences.js";
 import { tracedStage } from "../monitoring/telemetry/stage-span.js";
-import { unlessFull } from "../volume/spending.js";
+import { unlessFull } from "../volume/reserve-use.js";
 import { Spill } from "../volume/spill/spill.js";
 import { weightOf } from "../volume/spill/weight.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
-import { type JobLogEntry, type JobView, type RestoreState, requestIdOf, transactionIdOf } from "./job.js";
+import { type RestoreLogEntry, type RestoreState, type RestoreView, requestIdOf, transactionIdOf } from "./job.js";
 import { OpenSteps } from "./open-steps.js";
 import { Planner } from "./plan.js";
 import { RestoreRecorder, UNLOGGED_MAX, workOf } from "./recorder.js";
@@ -26,8 +26,8 @@ import { withheldSwitch } from "./release-switch.js";
 import { Reopening } from "./reopening.js";
 import type { RestoreRequest } from "./request.js";
 import { doneBy, Restoring } from "./restoring.js";
-import { Reclaiming } from "./room/reclaiming.js";
-import { noRoomFor } from "./room/refusal.js";
+import { Reclaiming } from "./space/reclaiming.js";
+import { noSpaceForRestore } from "./space/refusal.js";
 import type { RestorePlan, Step } from "./step.js";
 import { revisionsBy, Transacting } from "./transacting.js";
 import { BULK, type Placed, USUAL } from "./transactions.js";
@@ -45,7 +45,7 @@ const PARALLEL_MAX = 512;
  *
  * It makes one attempt. After an obstacle a new runner takes it up, which finds out what this one has done.
  */
-export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
+export class RestoreRunner extends Runner<RestoreRequest, RestoreLogEntry> {
   declare readonly recorder: RestoreRecorder;
   /** Watchers get each file soon after its change. */
   protected override readonly entryMsMax = 2_000;
@@ -61,7 +61,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
 
   constructor(
     private readonly dependencies: RestoreDependencies,
-    { job, status }: JobView,
+    { job, status }: RestoreView,
     private readonly isResumed: boolean,
     draining: AbortSignal,
     /** How many operations the job may have under way now. */
@@ -90,9 +90,9 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const restoring = new Restoring(dependencies, job, lease, this.isResumed, this.spill);
     const { after, drops = [] } = this.plan ?? (await tracedStage("restore.plan", () => this.makePlan(restoring)));
     if (job.request.dryRun) {
-      for await (const [place, step] of this.open) {
+      for await (const [position, step] of this.open) {
         this.stop.throwIfAborted();
-        await this.note(place, step, step);
+        await this.note(position, step, step);
       }
       await this.reclaiming.noteAll(drops);
     } else {
@@ -107,7 +107,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
 
   protected override async windDown(state: "CANCELLED" | "FAILED", error: unknown): Promise<RestoreState> {
     const { plan, fruitless } = this.recorder.status;
-    if (error instanceof JobDamagedError || fruitless > FRUITLESS_MAX) return "FAILED";
+    if (error instanceof JobDamagedError || fruitless > CRASHES_WITHOUT_PROGRESS_MAX) return "FAILED";
     if (state === "CANCELLED" ? this.plan || !plan : isLockOver(error)) {
       await this.reconcile();
       await this.fillCleared(isLockOver(error) ? undefined : this.job.request.lockId).catch((cause: unknown) =>
@@ -119,7 +119,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     return plan || (this.isResumed && mayPassAfterMs(error) !== undefined) ? "RUNNING" : "FAILED";
   }
 
-  protected async summary(): Promise<Summary<JobLogEntry>> {
+  protected async summary(): Promise<Summary<RestoreLogEntry>> {
     await this.recorder.flushDrops();
     // Before callers see the end. `Restores` repeats it until it works.
     await this.dependencies.history.release(this.job.id).catch(() => undefined);
@@ -167,7 +167,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       return await this.storePlan(await planner.run(new Reopening(restoring, stop, spill)), planner);
     } catch (error) {
       progress.room = planner.remarks.room;
-      throw error instanceof LimitExceededError && spill.isVolumeFull ? noRoomFor(job.request) : error;
+      throw error instanceof LimitExceededError && spill.isVolumeFull ? noSpaceForRestore(job.request) : error;
     }
   }
 
@@ -203,7 +203,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     await this.reclaiming.expect(plan.drops);
     for (let entry = 1; entry <= this.recorder.status.entry; entry++) {
       const { done, drops } = await jobs.entry(this.job, entry);
-      for (const place of done) open.delete(place);
+      for (const position of done) open.delete(position);
       await this.reclaiming.skip(drops);
     }
     for await (const [, step] of open) this.openWork += workOf(step);
@@ -226,23 +226,23 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       const record = (await dependencies.large.earlier(request)) ?? (await dependencies.outcomes.find(request, path));
       return record && (await revisionsBy(dependencies, record));
     };
-    for await (const [place, step] of inSlices(await firstOpen(BULK.steps)))
+    for await (const [position, step] of inSlices(await firstOpen(BULK.steps)))
       for (const transaction of [step.group, step.part]) {
-        if (transaction === undefined || !this.open.has(place)) continue;
+        if (transaction === undefined || !this.open.has(position)) continue;
         if (!byTransactions.has(transaction))
           byTransactions.set(transaction, await find(transaction, step.path).catch(unlessPassing));
         const revision = byTransactions.get(transaction)?.get(step.path);
-        if (revision !== undefined) await this.close(place, step, { ...step, revision });
+        if (revision !== undefined) await this.close(position, step, { ...step, revision });
       }
-    await eachOf(await firstOpen(USUAL.steps), BATCH, async ([place, step]) => {
+    await eachOf(await firstOpen(USUAL.steps), BATCH, async ([position, step]) => {
       if (!step.change) return;
       // A step with a damaged record stays open, and fails by itself.
-      const request = { identity, requestId: requestIdOf(job, place), isRepeatable: true };
+      const request = { identity, requestId: requestIdOf(job, position), isRepeatable: true };
       const search = step.discards
         ? dependencies.large.earlier(request)
         : dependencies.outcomes.find(request, step.path);
       const record = await search.catch(unlessPassing);
-      if (record) await this.close(place, step, doneBy(step, record));
+      if (record) await this.close(position, step, doneBy(step, record));
     });
   }
 
@@ -252,7 +252,7 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const transacting = new Transacting(this.dependencies, this.job, restoring, (files, bytes) =>
       this.recorder.staged(files, bytes),
     );
-    const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([place]) => this.open.has(place));
+    const openOf = (steps: readonly Placed[]) => filterInSlices(steps, ([position]) => this.open.has(position));
     this.recorder.begin(this.openWork);
     for await (const group of this.open.groups()) {
       using _drawn = memory.draw("plans", weightOf(group));
@@ -280,8 +280,8 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     this.recorder.progress.currentPath = steps[0].path;
     await this.reclaiming.before(steps);
     const results = await transacting.carryOut(transaction, steps, signal, isBulk);
-    for await (const [place, step] of inSlices(placed))
-      if (results.has(step)) await this.close(place, step, results.get(step) as Step);
+    for await (const [position, step] of inSlices(placed))
+      if (results.has(step)) await this.close(position, step, results.get(step) as Step);
     await this.recorder.keepUp();
   }
 
@@ -289,11 +289,11 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
     const { restoreParallel } = this.dependencies.limits;
     const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
     const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
-    await eachOf(wave, parallel, async ([place, step]) => {
+    await eachOf(wave, parallel, async ([position, step]) => {
       this.stop.throwIfAborted();
       this.recorder.progress.currentPath = step.path;
       const withheld = withheldSwitch(step, this.recorder.progress);
-      await this.note(place, step, withheld ?? (await restoring.carryOut(step, place, signal)));
+      await this.note(position, step, withheld ?? (await restoring.carryOut(step, position, signal)));
     });
   }
 
@@ -308,29 +308,29 @@ export class RestoreRunner extends Runner<RestoreRequest, JobLogEntry> {
       true,
       this.spill,
     );
-    let place = 0;
+    let position = 0;
     for await (const step of steps) {
-      if (!this.open.has(place)) {
+      if (!this.open.has(position)) {
         if (step.serves === step.path) await cleared.add(step.path);
       } else if (await cleared.has(step.path))
-        await this.close(place, step, await restoring.carryOut(step, place, this.draining));
-      if (place % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);
-      place += 1;
+        await this.close(position, step, await restoring.carryOut(step, position, this.draining));
+      if (position % UNLOGGED_MAX === 0 && cleared.size > 0) await this.recorder.keepUp().catch(unlessFull);
+      position += 1;
     }
   }
 
-  private async note(place: number, step: Step, result: Step): Promise<void> {
-    await this.close(place, step, result);
+  private async note(position: number, step: Step, result: Step): Promise<void> {
+    await this.close(position, step, result);
     await this.recorder.keepUp();
   }
 
   /** Does not wait for the log, so a job winds down also where only its last entry finds room. */
-  private async close(place: number, step: Step, result: Step): Promise<void> {
+  private async close(position: number, step: Step, result: Step): Promise<void> {
     if (result.discards) await this.reclaiming.noteDiscarded(result);
     this.openWork -= workOf(step);
-    this.open.delete(place);
+    this.open.delete(position);
     if (result.error) this.dependencies.rights.failed(this.job, result.error, step.path);
-    this.recorder.add(place, step, result);
+    this.recorder.add(position, step, result);
   }
 }
 

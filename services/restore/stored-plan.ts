@@ -3,7 +3,7 @@ import type { JobFiles } from "../jobs/job-files.js";
 import { inSlices } from "../model/event-loop.js";
 import { repeatable } from "../model/sequences.js";
 import { weightOf } from "../volume/spill/weight.js";
-import type { JobStatus } from "./job.js";
+import type { RestoreStatus } from "./job.js";
 import type { DirectoryState, Drop, RestorePlan, Step } from "./step.js";
 
 /** The most in one file of a plan, so that reading it takes little memory and does not hold up other calls. */
@@ -32,7 +32,7 @@ export class StoredPlan implements RestorePlan {
     private readonly files: JobFiles,
     private readonly id: string,
     /** The default is an empty plan. */
-    public location: NonNullable<JobStatus["plan"]> = { name: `plan.${ulid()}`, pages: 0 },
+    public location: NonNullable<RestoreStatus["plan"]> = { name: `plan.${ulid()}`, pages: 0 },
   ) {}
 
   static async write(files: JobFiles, id: string, plan: RestorePlan, stop: AbortSignal): Promise<StoredPlan> {

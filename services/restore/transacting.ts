@@ -7,7 +7,7 @@ import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { withLosses } from "./attribute-losses.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { type Job, transactionIdOf } from "./job.js";
+import { type RestoreJob, transactionIdOf } from "./job.js";
 import { isInDoubt, type Restoring } from "./restoring.js";
 import { failed, isFileState, type Step } from "./step.js";
 
@@ -43,7 +43,7 @@ export class Transacting {
 
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
+    private readonly job: RestoreJob,
     private readonly restoring: Restoring,
     private readonly onStaged: (files: number, bytes: number) => void,
   ) {}

@@ -37,11 +37,11 @@ class Cutter {
   constructor(private readonly size: Size) {}
 
   /** The place of the first step of the transaction that this one joins. It joins none that began before `from`. */
-  firstFor({ path, sizeBytes, change }: Step, place: number, from = 0): number {
+  firstFor({ path, sizeBytes, change }: Step, position: number, from = 0): number {
     const bytes = sizeBytes + CHARACTER_BYTES * (path.length + (change?.from?.length ?? 0));
     const { first = -1, size } = this;
-    if (first < from || place - first === size.steps || this.bytes + bytes > size.bytes)
-      [this.first, this.bytes] = [place, 0];
+    if (first < from || position - first === size.steps || this.bytes + bytes > size.bytes)
+      [this.first, this.bytes] = [position, 0];
     this.bytes += bytes;
     return this.first as number;
   }
@@ -59,7 +59,7 @@ export async function* withTransactions(
   isBulk = false,
 ): AsyncGenerator<Step> {
   const size = isBulk ? BULK : USUAL;
-  let place = 0;
+  let position = 0;
   for await (const [phase, all] of runsOf(steps, phaseOf)) {
     const isSmall = ({ sizeBytes }: Step) => phase !== undefined && sizeBytes <= size.fileBytes;
     using small = spill.list(orderIn(phase));
@@ -73,14 +73,14 @@ export async function* withTransactions(
     const groups = new Cutter(size);
     const parts = new Cutter(USUAL);
     for await (const step of isJoined ? small : []) {
-      const group = groups.firstFor(step, place);
-      yield isBulk ? { ...step, group, part: parts.firstFor(step, place, group) } : { ...step, group };
-      place += 1;
+      const group = groups.firstFor(step, position);
+      yield isBulk ? { ...step, group, part: parts.firstFor(step, position, group) } : { ...step, group };
+      position += 1;
     }
     for await (const step of single) {
       if (isJoined && isSmall(step)) continue;
       yield step;
-      place += 1;
+      position += 1;
     }
   }
 }

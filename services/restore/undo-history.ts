@@ -40,10 +40,10 @@ export interface UndoRevision extends Pick<RevisionInfo, "revision"> {
 }
 
 /** Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never goes past them. */
-const removed = (revision: number, fate = "is no longer kept"): UndoRevision => ({
+const removed = (revision: number, disposition = "is no longer kept"): UndoRevision => ({
   revision,
   kind: "REMOVED",
-  held: { is: "unknown", why: `revision ${revision} ${fate}` },
+  held: { is: "unknown", why: `revision ${revision} ${disposition}` },
   isSelected: false,
   author: "an unknown caller",
 });

@@ -6,44 +6,44 @@ import type { Spill, SpillList, SpillMap, SpillSet } from "../volume/spill/spill
 import { left, type Step } from "./step.js";
 
 /** One of the two changes of a move. */
-export interface MoveEnd {
+export interface UndoMoveEnd {
   readonly operation: OperationId;
   readonly side: "source" | "target";
   /** The digest of the file that moved; "" when retention has removed it. A record does not name its pairs. */
   readonly digest: string;
   /** What the undo would do with the change if it stood alone. `undone`: an earlier undo took it back. */
-  readonly fate: "taken back" | "stays" | "undone";
+  readonly disposition: "taken back" | "stays" | "undone";
 }
 
 /** What an undo would do with one path. */
 export interface UndoPath {
   readonly path: FilePath;
   readonly steps: readonly Step[];
-  readonly ends: readonly MoveEnd[];
+  readonly ends: readonly UndoMoveEnd[];
 }
 
 /** An end is undefined when it is not known, or the caller may not read it. */
-export interface Move {
-  readonly source: { readonly path: FilePath; readonly fate: MoveEnd["fate"] } | undefined;
-  readonly target: Move["source"];
+export interface UndoMove {
+  readonly source: { readonly path: FilePath; readonly disposition: UndoMoveEnd["disposition"] } | undefined;
+  readonly target: UndoMove["source"];
 }
 
 type Paths = SpillMap<FilePath, readonly FilePath[]>;
 
 /** Pairs the ends of each operation by content. Among equal files, the order of paths decides, as a moved tree keeps it. */
-export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<SpillList<Move>> {
-  type Keyed = { readonly key: string; readonly end: NonNullable<Move["source"]> };
+export async function movesOf(spill: Spill, paths: Items<UndoPath>): Promise<SpillList<UndoMove>> {
+  type Keyed = { readonly key: string; readonly end: NonNullable<UndoMove["source"]> };
   const byKey = (one: Keyed, other: Keyed) => byText(one.key, other.key) || byText(one.end.path, other.end.path);
   using sources = spill.list(byKey);
   using targets = spill.list(byKey);
   for await (const { path, ends } of paths)
-    for (const { side, operation, digest, fate } of ends)
-      await (side === "source" ? sources : targets).push({ key: `${operation} ${digest}`, end: { path, fate } });
-  const pathOf = ({ source, target }: Move) => (source ?? target)?.path ?? "";
-  const moves = spill.list<Move>((one, other) => byText(pathOf(one), pathOf(other)));
+    for (const { side, operation, digest, disposition } of ends)
+      await (side === "source" ? sources : targets).push({ key: `${operation} ${digest}`, end: { path, disposition } });
+  const pathOf = ({ source, target }: UndoMove) => (source ?? target)?.path ?? "";
+  const moves = spill.list<UndoMove>((one, other) => byText(pathOf(one), pathOf(other)));
   const rest = targets[Symbol.asyncIterator]();
   let next = await rest.next();
-  const takeTarget = async (): Promise<Move["target"]> => {
+  const takeTarget = async (): Promise<UndoMove["target"]> => {
     const { end } = next.value;
     next = await rest.next();
     return end;
@@ -70,18 +70,18 @@ export class UndoMoves {
     this.sources = spill.map();
   }
 
-  static async of(spill: Spill, moves: Items<Move>): Promise<UndoMoves> {
+  static async of(spill: Spill, moves: Items<UndoMove>): Promise<UndoMoves> {
     const undo = new UndoMoves(spill);
     for await (const { source, target } of moves) {
       for (const [end, other] of [
         [source, target],
         [target, source],
       ]) {
-        if (end?.fate !== "taken back" || other?.fate === "undone") continue;
-        if (other?.fate === "taken back") await addTo(undo.partners, other.path, end.path);
+        if (end?.disposition !== "taken back" || other?.disposition === "undone") continue;
+        if (other?.disposition === "taken back") await addTo(undo.partners, other.path, end.path);
         else await undo.staying.set(end.path, reasonWith(other?.path));
       }
-      if (source?.fate === "taken back" && target?.fate === "taken back")
+      if (source?.disposition === "taken back" && target?.disposition === "taken back")
         await addTo(undo.sources, target.path, source.path);
     }
     await undo.keepWith(undo.staying.keys());

@@ -14,14 +14,14 @@ import { storedRights } from "../past/stored-rights.js";
 import { TreeGlobs } from "../read/query/tree-globs.js";
 import { OldNames } from "../volume/scan/old-names.js";
 import type { Spill, SpillList, SpillMap } from "../volume/spill/spill.js";
-import { recordOf } from "./admission.js";
+import { findRecord } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
 import { directoriesOf } from "./directory-states.js";
 import { timesAfter } from "./directory-times.js";
 import { HardLinks } from "./hard-links.js";
-import { Intents } from "./intents.js";
-import type { Job } from "./job.js";
+import { RestoreIntents } from "./intents.js";
+import type { RestoreJob } from "./job.js";
 import { NOT_EMPTY, TreeLayout } from "./layout.js";
 import { lastRightsOf } from "./recorded-parents.js";
 import type { Cause } from "./request.js";
@@ -29,7 +29,7 @@ import { SPARED, Spared } from "./spared.js";
 import { blank, failed, left, marked, type RestorePlan, type Step, stateOf } from "./step.js";
 import { UndoCapture } from "./undo-capture.js";
 import { UndoHistory, type UndoRevision } from "./undo-history.js";
-import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
+import { movesOf, type UndoMove, type UndoMoveEnd, UndoMoves, type UndoPath } from "./undo-moves.js";
 
 /** A move that stays can be in the way of another. After that many passes, a new name still waits for its old one. */
 const PASSES_MAX = 4;
@@ -50,7 +50,7 @@ export class Undo {
 
   constructor(
     private readonly dependencies: RestoreDependencies,
-    private readonly job: Job,
+    private readonly job: RestoreJob,
     private cause: Cause,
     private readonly spill: Spill,
     private readonly stop: AbortSignal,
@@ -120,7 +120,7 @@ export class Undo {
     const { dependencies, cause } = this;
     const { path, tree } = this.job.request;
     if (cause.by !== "operation") return tree ? dependencies.managed.within(path) : [path as FilePath];
-    const record = await recordOf(dependencies, cause.id);
+    const record = await findRecord(dependencies, cause.id);
     if (!record?.changes[0]?.captured) return await this.spill.listOf(this.pathsOf(record), byText);
     this.capture = await UndoCapture.of(dependencies, record);
     this.cause = this.capture.cause;
@@ -175,7 +175,7 @@ export class Undo {
     for (let [wanted, pass] = [all, 1]; ; pass++) {
       using fitted = await spill.listOf(moves.applyTo(wanted));
       using changed = await spill.setOf(fitted, ({ path, change }) => (change ? [path] : []));
-      const layout = new TreeLayout(dependencies, spill, new Intents(dependencies, job), rules);
+      const layout = new TreeLayout(dependencies, spill, new RestoreIntents(dependencies, job), rules);
       const steps = await layout.arrange(fitted, this.stop);
       for await (const { path, change, serves } of steps) if (change && !serves) await changed.delete(path);
       if (pass === PASSES_MAX || !(await moves.keepWith(changed.keys()))) return steps;
@@ -190,19 +190,21 @@ export class Undo {
    * The moves of the selected paths. An end outside of the selection stays if it would need a step. Only the undo of the
    * last change of one file follows a move to its other end, since no request of that kind could select both.
    */
-  private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<Move>; others?: Items<UndoPath> }> {
+  private async movesAt(found: Items<UndoPath>): Promise<{ moves: Items<UndoMove>; others?: Items<UndoPath> }> {
     const { cause, job, spill } = this;
     const outside = await this.pathsBeside(found);
     if (cause.by === "labels" && cause.isLastOnly && !job.request.tree) {
-      const going = ({ source, target }: Move) => [source, target].filter((end) => end?.fate === "taken back");
-      const has = (move: Move, path: string) => going(move).some((end) => end?.path === path);
-      const moves: Move[] = [];
+      const going = ({ source, target }: UndoMove) =>
+        [source, target].filter((end) => end?.disposition === "taken back");
+      const has = (move: UndoMove, path: string) => going(move).some((end) => end?.path === path);
+      const moves: UndoMove[] = [];
       for await (const move of await movesOf(spill, chained(found, outside)))
         if (has(move, job.request.path)) moves.push(move);
       const others = mapped(outside, (each) => (moves.some((move) => has(move, each.path)) ? each : undefined));
       return { moves, others };
     }
-    const stays = (end: MoveEnd): MoveEnd => (end.fate === "undone" ? end : { ...end, fate: "stays" });
+    const stays = (end: UndoMoveEnd): UndoMoveEnd =>
+      end.disposition === "undone" ? end : { ...end, disposition: "stays" };
     const kept = mapped(outside, (each) => (each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) }));
     return { moves: await movesOf(spill, chained(found, kept)) };
   }
@@ -213,7 +215,7 @@ export class Undo {
     using paths = spill.set<FilePath>();
     using operations = await spill.setOf(found, ({ ends }) => ends.map((end) => end.operation));
     for await (const operation of operations.keys())
-      for await (const path of this.pathsOf(await recordOf(dependencies, operation).catch(ignoreUnknown))) {
+      for await (const path of this.pathsOf(await findRecord(dependencies, operation).catch(ignoreUnknown))) {
         if (dependencies.rights.allows(job, "read", path)) await paths.add(path);
         await yieldIfDue();
       }
@@ -222,12 +224,12 @@ export class Undo {
   }
 
   /** An undo that took back a move has moved the file itself. Its plan names both ends. */
-  private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<Move>> {
+  private async movesBack(earlier: Items<Step>, found: Items<UndoPath>): Promise<Items<UndoMove>> {
     using planned = await this.spill.setOf(found, ({ path, steps }) => (steps[0]?.change ? [path] : []));
-    const endAt = async (path: FilePath): Promise<Move["source"]> => {
+    const endAt = async (path: FilePath): Promise<UndoMove["source"]> => {
       if (!this.dependencies.rights.allows(this.job, "read", path)) return undefined;
-      if (await planned.has(path)) return { path, fate: "taken back" };
-      return { path, fate: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
+      if (await planned.has(path)) return { path, disposition: "taken back" };
+      return { path, disposition: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
     };
     const pairs = flattened(mapped(earlier, ({ path, after }) => after?.map((origin) => [path, origin] as const)));
     const moves = inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) }));
@@ -332,14 +334,14 @@ const withoutParents = (steps: Items<Step>): Items<Step> =>
 const typeOf = (held: Held): Step["type"] | "" => (held.is === "content" ? held.source.type : "");
 
 /** The ends of moves in a history whose revisions from `fromRevision` on are taken back. */
-function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): MoveEnd[] {
+function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): UndoMoveEnd[] {
   const inEffect = new Set(history.inEffect());
   return history.moves.map((move) => {
     const side = move.held.is === "content" ? "target" : "source";
     const moved = side === "target" ? move.held : history.heldBefore(move);
     const digest = Buffer.from((moved.is === "content" && moved.source.sha256) || []).toString("hex");
-    const fate = !inEffect.has(move) ? "undone" : move.revision >= fromRevision ? "taken back" : "stays";
-    return { operation: move.operation as OperationId, side, digest, fate };
+    const disposition = !inEffect.has(move) ? "undone" : move.revision >= fromRevision ? "taken back" : "stays";
+    return { operation: move.operation as OperationId, side, digest, disposition };
   });
 }
 

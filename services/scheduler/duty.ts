@@ -3,7 +3,7 @@ import type { IncarnationId } from "../model/operation.js";
 import { beatMs, membersOf } from "../storage/journal/members.js";
 import type { Volume } from "../volume/volume.js";
 
-export interface Candidate {
+export interface DutyCandidate {
   readonly volume: Volume;
   readonly incarnation: { readonly id: IncarnationId };
   readonly limits: { readonly incarnationDeadMs: number };
@@ -20,7 +20,7 @@ export interface DutyNote {
  * A duty stays with the replica that its note names, as long as that has a heartbeat. Then the first replica to write the
  * note has it. Where there is no note, or the volume takes none, the oldest replica with a heartbeat has it.
  */
-export async function isOnDuty(own: Candidate, note?: DutyNote): Promise<boolean> {
+export async function isOnDuty(own: DutyCandidate, note?: DutyNote): Promise<boolean> {
   if (await isLivingRival(own, note?.holder)) return false;
   if (await note?.take()) return true;
   for (const member of await membersOf(own.volume))
@@ -29,7 +29,7 @@ export async function isOnDuty(own: Candidate, note?: DutyNote): Promise<boolean
 }
 
 /** Whether `other` is another replica with a recent heartbeat, by the volume's clock. */
-export async function isLivingRival({ volume, incarnation, limits }: Candidate, other: IncarnationId | undefined) {
+export async function isLivingRival({ volume, incarnation, limits }: DutyCandidate, other: IncarnationId | undefined) {
   if (!other || other === incarnation.id) return false;
   return (await beatMs(volume, other)) > (await beatMs(volume, incarnation.id)) - limits.incarnationDeadMs;
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Line } from "./line.js";
+import { PriorityMutex } from "./priority-mutex.js";
 import { TASKS, type TaskName } from "./table.js";
 import { context, Task } from "./task.js";
 
@@ -26,8 +26,8 @@ export interface TaskStatus {
  */
 export class Scheduler {
   private readonly tasks = new Set<Task>();
-  private readonly history = new Line<Task>();
-  private readonly singles = new Map<TaskName, Line<Task>>();
+  private readonly history = new PriorityMutex<Task>();
+  private readonly singles = new Map<TaskName, PriorityMutex<Task>>();
 
   /** Runs `work` as a task, for which the calling task waits. An abort ends the wait for its turn. */
   run<T>(name: TaskName, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
@@ -62,7 +62,7 @@ export class Scheduler {
 
   private async carryOut<T>(task: Task, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
     const { name } = task;
-    if (TASKS[name].isSingle && !this.singles.has(name)) this.singles.set(name, new Line());
+    if (TASKS[name].isSingle && !this.singles.has(name)) this.singles.set(name, new PriorityMutex());
     const single = this.singles.get(name);
     this.assertNoCycle(task, single ? [this.history, ...this.singles.values()] : [this.history]);
     this.tasks.add(task);
@@ -82,7 +82,7 @@ export class Scheduler {
    * The holder of the history waits for nothing, and a single task starts no other single one. So every chain of waits in
    * a replica ends at a task that runs, or at another replica.
    */
-  private assertNoCycle(task: Task, lines: readonly Line<Task>[]): void {
+  private assertNoCycle(task: Task, lines: readonly PriorityMutex<Task>[]): void {
     for (let waiter = task.parent; waiter; waiter = waiter.parent)
       for (const { holder } of lines)
         assert(holder !== waiter, `"${waiter.name}" would wait for "${task.name}", and keep others waiting meanwhile`);

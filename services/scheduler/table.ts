@@ -9,20 +9,20 @@ export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
 /** The steps of a replica's start. Changes are taken after the first run of each task of `recovered`. */
-export type Phase = "built" | "connected" | "recovered" | "serving";
+export type StartPhase = "built" | "connected" | "recovered" | "serving";
 export type PeriodSetting = Extract<keyof Config, `${string}Ms`>;
 
-export interface Period {
+export interface TaskPeriod {
   /** The pause between two runs: milliseconds, or the shortest of several. A setting of 0 does not count. */
   readonly every: readonly (PeriodSetting | number)[];
-  readonly from: Phase;
+  readonly from: StartPhase;
   /** It ends when the replica begins to drain, unless this says that it lasts until changes or the process have ended. */
   readonly until?: "close" | "exit";
   /** `pause` begins with a pause. `clock` runs at multiples of the period, also beside a run that hangs. */
   readonly pace?: "pause" | "clock";
 }
 
-export interface Row extends Partial<Period> {
+export interface TaskRow extends Partial<TaskPeriod> {
   readonly does: string;
   /** The task needs the history alone: no other task of the replica writes packs or head tables while it runs. */
   readonly priority?: Priority;
@@ -185,7 +185,7 @@ export const PERIODIC = {
   },
   "the check of the mirror": { does: "starts *shipping* twice in `mirrorMs`", ...beat, isDuty: true },
   "the repair of packs from the mirror": { does: "fetches those in which a read has met damage", ...beat },
-} as const satisfies Record<string, Row & Period>;
+} as const satisfies Record<string, TaskRow & TaskPeriod>;
 
 /** The tasks that need the history. Each other task starts one of them for the time in which it does. */
 const OF_THE_HISTORY = {
@@ -204,7 +204,7 @@ const OF_THE_HISTORY = {
     priority: "low",
     isDuty: true,
   },
-} as const satisfies Record<string, Row>;
+} as const satisfies Record<string, TaskRow>;
 
 const LONG = {
   snapshot: { does: "captures a tree, then takes an *instant*", calls: ["CreateSnapshot"] },
@@ -228,12 +228,12 @@ const LONG = {
   shipping: { does: "takes an *instant*, and sends what the mirror lacks", isDuty: true },
   "expiry of the mirror": { does: "removes old states", isDuty: true },
   "recovery of a full volume": { does: "repeats the replay until the volume takes it" },
-} as const satisfies Record<string, Row>;
+} as const satisfies Record<string, TaskRow>;
 
 export type PeriodicName = keyof typeof PERIODIC;
 export type HistoryTaskName = keyof typeof OF_THE_HISTORY;
 export type TaskName = PeriodicName | HistoryTaskName | keyof typeof LONG;
-export const TASKS: Readonly<Record<TaskName, Row>> = { ...OF_THE_HISTORY, ...LONG, ...PERIODIC };
+export const TASKS: Readonly<Record<TaskName, TaskRow>> = { ...OF_THE_HISTORY, ...LONG, ...PERIODIC };
 
 export interface Wait {
   /** Follows "waits for" in a report. */

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Line } from "./line.js";
+import type { PriorityMutex } from "./priority-mutex.js";
 import { PRIORITIES, TASKS, type TaskName } from "./table.js";
 
 /** What a task waits for. */
@@ -37,7 +37,7 @@ export class Task {
   constructor(
     readonly name: TaskName,
     readonly parent: Task | undefined,
-    private readonly history: Line<Task>,
+    private readonly history: PriorityMutex<Task>,
     private readonly signal: AbortSignal | undefined,
   ) {}
 

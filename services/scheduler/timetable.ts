@@ -1,16 +1,16 @@
 import { pause } from "../model/waiting.js";
 import type { Scheduler } from "./scheduler.js";
-import { PERIODIC, type Period, type PeriodicName, type PeriodSetting, type Phase } from "./table.js";
+import { PERIODIC, type PeriodicName, type PeriodSetting, type StartPhase, type TaskPeriod } from "./table.js";
 
 /** A run that returns this has left work undone, and the next one follows after so many heartbeats. */
 export const BEHIND = Symbol("behind");
 const BEHIND_BEATS = 5;
 
 /** The work of each periodic task; undefined where this replica has no use for it. The signal ends a run early. */
-export type Chores = Readonly<Record<PeriodicName, ((signal: AbortSignal) => unknown) | undefined>>;
+export type PeriodicWork = Readonly<Record<PeriodicName, ((signal: AbortSignal) => unknown) | undefined>>;
 
 /** Aborted when the replica begins to drain, when its changes have ended, and when it has answered its last call. */
-export type Ends = Readonly<Record<"drain" | NonNullable<Period["until"]>, AbortSignal>>;
+export type Ends = Readonly<Record<"drain" | NonNullable<TaskPeriod["until"]>, AbortSignal>>;
 
 /** Starts the periodic tasks when they are due. A failed run is reported, and the next one follows. */
 export class Timetable {
@@ -18,16 +18,16 @@ export class Timetable {
 
   constructor(
     private readonly scheduler: Scheduler,
-    private readonly chores: Chores,
+    private readonly periodicWork: PeriodicWork,
     private readonly settings: Readonly<Record<PeriodSetting, number | undefined>>,
     private readonly ends: Ends,
     private readonly onFailed: (name: PeriodicName, error: unknown, isRepeat: boolean) => void,
   ) {}
 
   /** Begins the tasks of a phase. For `recovered`, it waits for the first run of each. */
-  async begin(phase: Phase): Promise<void> {
-    for (const [name, period] of Object.entries(PERIODIC) as [PeriodicName, Period][]) {
-      if (period.from !== phase || !this.chores[name]) continue;
+  async begin(phase: StartPhase): Promise<void> {
+    for (const [name, period] of Object.entries(PERIODIC) as [PeriodicName, TaskPeriod][]) {
+      if (period.from !== phase || !this.periodicWork[name]) continue;
       const ran = Promise.withResolvers<void>();
       const loop = this.repeat(name, period, ran.resolve).finally(ran.resolve);
       if (period.until !== "exit") this.loops.push(loop);
@@ -40,7 +40,7 @@ export class Timetable {
     await Promise.all(this.loops);
   }
 
-  private async repeat(name: PeriodicName, { every, until, pace }: Period, onRun: () => void): Promise<void> {
+  private async repeat(name: PeriodicName, { every, until, pace }: TaskPeriod, onRun: () => void): Promise<void> {
     const signal = this.ends[until ?? "drain"];
     const periodMs = Math.min(
       ...every.map((each) => (typeof each === "number" ? each : this.settings[each] || Infinity)),
@@ -49,7 +49,7 @@ export class Timetable {
     let hasFailed = false;
     const run = async (): Promise<unknown> => {
       try {
-        const result = await this.scheduler.start(name, async () => await this.chores[name]?.(signal));
+        const result = await this.scheduler.start(name, async () => await this.periodicWork[name]?.(signal));
         hasFailed = false;
         return result;
       } catch (error) {

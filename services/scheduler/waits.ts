@@ -1,32 +1,32 @@
 /** How the code of a task waits and gives way. Outside of a task these only wait. */
-import { type Patience, until } from "../model/waiting.js";
+import { type RetryLimits, until } from "../model/waiting.js";
 import { WAITS, type WaitName } from "./table.js";
 import { type Awaited, currentTask } from "./task.js";
 
 /** The pause between two looks grows from the first to the second. */
-const LOOK_MS = [4, 100] as const;
+const POLL_MS = [4, 100] as const;
 
 /** Runs `wait` while the task has nothing that another task needs. */
-export function waitFor<T>(name: WaitName, wait: (awaited: Awaited) => Promise<T>): Promise<T> {
+export function waitInTask<T>(name: WaitName, wait: (awaited: Awaited) => Promise<T>): Promise<T> {
   const awaited: Awaited = { what: WAITS[name].for, sinceMs: performance.now() };
   return currentTask()?.aside(awaited, () => wait(awaited)) ?? wait(awaited);
 }
 
 /**
- * Repeats `look` as long as it finds a replica to wait for, which `replicaIn` names. Returns the last finding, also when
+ * Repeats `probe` as long as it finds a replica to wait for, which `replicaIn` names. Returns the last finding, also when
  * the patience has ended.
  */
 export function waitForReplica<T>(
   name: WaitName,
-  patience: Pick<Patience, "msMax" | "signal">,
-  look: () => Promise<T>,
+  retryLimits: Pick<RetryLimits, "msMax" | "signal">,
+  probe: () => Promise<T>,
   replicaIn: (found: T) => string | undefined,
 ): Promise<T> {
-  return waitFor(name, async (awaited) => {
+  return waitInTask(name, async (awaited) => {
     let found!: T;
-    const pauseMs = (attempt: number): number => Math.min(LOOK_MS[1], LOOK_MS[0] * 1.5 ** (attempt - 1));
-    await until({ ...patience, pauseMs }, async () => {
-      found = await look();
+    const pauseMs = (attempt: number): number => Math.min(POLL_MS[1], POLL_MS[0] * 1.5 ** (attempt - 1));
+    await until({ ...retryLimits, pauseMs }, async () => {
+      found = await probe();
       const incarnation = replicaIn(found);
       if (awaited.incarnation && incarnation !== awaited.incarnation) awaited.sinceMs = performance.now();
       awaited.incarnation = incarnation;

@@ -8,13 +8,13 @@ import { repairAdvice } from "../model/repair-advice.js";
 import { FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { livingReplica } from "../storage/recovery/living-replica.js";
 import { Reserve } from "../volume/reserve.js";
-import { orFromReserve } from "../volume/spending.js";
+import { orFromReserve } from "../volume/reserve-use.js";
 import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
 import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
-import { type Run, supervise } from "./supervisor.js";
+import { type SupervisedRun, supervise } from "./supervisor.js";
 
 /** For how many heartbeats a replica is watched. */
 const BEATS = 2;
@@ -28,7 +28,7 @@ For development, one command starts them all: safefile-server dev DIR --replicas
  */
 export async function serveEmbedded(
   config: Config,
-  options: Partial<Pick<Run, "dev" | "notices" | "invitation">> = {},
+  options: Partial<Pick<SupervisedRun, "dev" | "notices" | "invitation">> = {},
 ): Promise<void> {
   const volume = path.resolve(config.volumeRoot);
   const {
@@ -58,7 +58,12 @@ export async function serveEmbedded(
 }
 
 /** Replicas with different Redis servers would share neither leases nor the index, so this one must be alone. */
-async function takeVolume(config: Config, root: string, state: string, notices: Run["notices"]): Promise<RunFile> {
+async function takeVolume(
+  config: Config,
+  root: string,
+  state: string,
+  notices: SupervisedRun["notices"],
+): Promise<RunFile> {
   await assertNotLost(config);
   // A failed flush also rejects its call, and nothing is acknowledged here.
   const volume = await openPaired({ ...config, volumeRoot: root });

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { heapLimitFor, NODE_ARGUMENTS, nodeVariables, REPLICA_MAIN } from "../node-arguments.js";
-import { isFull } from "../volume/spending.js";
+import { isFull } from "../volume/reserve-use.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";
 import { tryPort } from "./port.js";
@@ -61,7 +61,7 @@ interface Supervised {
 }
 
 /** One replica, or those of a development cluster, with a Redis of their own. */
-export interface Run {
+export interface SupervisedRun {
   readonly config: Config;
   readonly volume: string;
   /** The directory for the files of Redis. */
@@ -76,7 +76,7 @@ export interface Run {
 }
 
 /** Keeps Redis and the replicas running until a signal comes or a replica ends for good. Then ends this process. */
-export async function supervise(run: Run): Promise<void> {
+export async function supervise(run: SupervisedRun): Promise<void> {
   let leaving = false;
   const leave = (code: number, reason: string): void => {
     if (leaving) return;
@@ -113,7 +113,7 @@ class Supervisor {
   #restartsMs: number[] = [];
 
   constructor(
-    private readonly run: Run,
+    private readonly run: SupervisedRun,
     private readonly leave: (code: number, reason: string) => void,
   ) {
     this.#replicas = run.dev?.replicas.map((variables, at) => ({ name: `Replica ${at + 1}`, variables })) ?? [
@@ -193,11 +193,11 @@ class Supervisor {
     });
     const late = sleep(REDIS_READY_MS_MAX, "It was not ready in time.", { ref: false });
     // Its last words may come after its exit.
-    const foundNoRoom = finished(child.stdout)
+    const foundNoSpace = finished(child.stdout)
       .catch(() => undefined)
       .then(() => !this.#isInMemory && REDIS_FULL.test(output));
     const again = async (): Promise<void> => {
-      if (await foundNoRoom) await this.#giveUpFiles();
+      if (await foundNoSpace) await this.#giveUpFiles();
       await this.#startRedis();
     };
     const first = await Promise.race([ready, ended(child), late]);
@@ -208,7 +208,7 @@ class Supervisor {
     await end(child, 0);
     this.#redis = undefined;
     if (this.#stopping) return;
-    if (child.pid !== undefined && (await foundNoRoom)) return await again();
+    if (child.pid !== undefined && (await foundNoSpace)) return await again();
     if (child.pid !== undefined && !this.#hasRenewedFiles && REDIS_DAMAGED.test(output)) {
       this.#hasRenewedFiles = true;
       this.#say("The files of Redis are damaged. It starts without them, and the index is rebuilt from the volume.");

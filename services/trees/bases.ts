@@ -9,13 +9,13 @@ import type { FilePath } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import { digestOf } from "../storage/objects/store.js";
 import { type Head, ignoreDamage, outsideEtagOf } from "../storage/protocol/heads.js";
-import { type Look, VolumeFiller } from "../volume/fill/filler.js";
-import { readAnyway } from "../volume/scan/steady-read.js";
-import { type Comeback, type Direction, type Stat, unless, type Verdicts } from "../volume/volume.js";
+import { type LiveProbe, VolumeFiller } from "../volume/fill/filler.js";
+import { readAnyway } from "../volume/scan/consistent-read.js";
+import { type Direction, type DryRunCache, type RestoredEntry, type Stat, unless } from "../volume/volume.js";
 import type { TreeDependencies } from "./dependencies.js";
 
 /** Up to this size a content is read at once, and stays in memory until it is packed. */
-export const SMALL_BYTES_MAX = 64 * 1024;
+export const BUFFERED_BYTES_MAX = 64 * 1024;
 const SETTLE_STEP_MS = 20;
 /** A pack stores contents without their bodies. */
 export const NO_BODY = { object: "" };
@@ -33,7 +33,7 @@ export interface TreeBase {
 }
 
 /** A file or link as it is, with its bytes if it is small and no revision. */
-export interface Holding {
+export interface CurrentFile {
   readonly content: Content;
   readonly bytes: Uint8Array | undefined;
 }
@@ -52,7 +52,7 @@ export const isHeadOf = (
   head.change.content !== undefined &&
   sameBytes(head.change.content.sha256, sha256);
 
-const NOTHING_THERE: Look = { stat: undefined, isChangeable: false, sha256: undefined };
+const NOTHING_THERE: LiveProbe = { stat: undefined, isChangeable: false, sha256: undefined };
 
 /** Whether a file is its head: by its change time, or else by `sha256`, which only a file without attributes and ACL has. */
 function isProven(entry: HeadEntry | undefined, { change: { content } }: Head, stat: Stat, sha256?: Uint8Array) {
@@ -71,14 +71,14 @@ export interface Coming {
 }
 
 interface Ahead extends Coming, Pick<TreeBase, "entry" | "head"> {
-  look?: Look | undefined;
+  probe?: LiveProbe | undefined;
 }
 
 /** Finds what paths hold, and which revisions that is. */
 export class Bases {
-  /** Of the paths that `lookAhead` got last. */
+  /** Of the paths that `prefetch` got last. */
   private readonly ahead = new Map<FilePath, Ahead>();
-  private readonly verdicts: Verdicts = new Map();
+  private readonly verdicts: DryRunCache = new Map();
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -88,7 +88,7 @@ export class Bases {
   ) {}
 
   /** Reads the heads of many paths, and looks at the paths in one trip where the volume can. `of` and `dryRun` use that. */
-  async lookAhead(coming: readonly Coming[], parallel: number): Promise<void> {
+  async prefetch(coming: readonly Coming[], parallel: number): Promise<void> {
     const { ahead } = this;
     ahead.clear();
     this.verdicts.clear();
@@ -97,21 +97,21 @@ export class Bases {
       all[at] = { ...each, ...(await this.headOf(each.path)) };
     });
     const present = all.filter(({ isMissing }) => !isMissing);
-    const looks = await VolumeFiller.of(this.dependencies.volume)?.look(
+    const probes = await VolumeFiller.of(this.dependencies.volume)?.probe(
       present.map(({ path, direction, entry }) => {
-        const isRead = entry?.type === "file" && entry.sizeBytes <= SMALL_BYTES_MAX;
+        const isRead = entry?.type === "file" && entry.sizeBytes <= BUFFERED_BYTES_MAX;
         return [path, direction, isRead ? entry.sizeBytes : -1, entry?.ctimeNs ?? 0n];
       }),
     );
-    for (const [at, each] of present.entries()) each.look = looks?.[at];
+    for (const [at, each] of present.entries()) each.probe = probes?.[at];
     for (const each of all) ahead.set(each.path, each);
   }
 
   /** As `Volume.dryRun`. */
-  dryRun(path: FilePath, direction: Direction, comeback?: Comeback): Promise<void> | undefined {
+  dryRun(path: FilePath, direction: Direction, restoredEntry?: RestoredEntry): Promise<void> | undefined {
     const ahead = this.ahead.get(path);
-    if (ahead?.direction === direction && ahead.look?.isChangeable) return undefined;
-    return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, comeback });
+    if (ahead?.direction === direction && ahead.probe?.isChangeable) return undefined;
+    return this.dependencies.volume.dryRun(path, direction, { verdicts: this.verdicts, restoredEntry });
   }
 
   /**
@@ -126,13 +126,13 @@ export class Bases {
     const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
     // Parents come and go without revisions. A directory that has one and is gone was removed from outside.
     const isStillEmpty = (stat: Stat | undefined) => !hadContent && !hasContent(stat?.type) && !(hadDirectory && !stat);
-    const look = isMissing ? NOTHING_THERE : ahead?.look;
-    if (look && !(hadContent && look.stat))
-      return { path, entry, head, stat: look.stat, isHead: isStillEmpty(look.stat) };
-    if (look?.stat && head && isProven(entry, head, look.stat, look.sha256))
-      return { path, entry, head, stat: look.stat, isHead: true };
+    const probe = isMissing ? NOTHING_THERE : ahead?.probe;
+    if (probe && !(hadContent && probe.stat))
+      return { path, entry, head, stat: probe.stat, isHead: isStillEmpty(probe.stat) };
+    if (probe?.stat && head && isProven(entry, head, probe.stat, probe.sha256))
+      return { path, entry, head, stat: probe.stat, isHead: true };
     const untilMs = performance.now() + limits.baseSettleMs;
-    for (let looks = 1; ; looks++) {
+    for (let attempts = 1; ; attempts++) {
       const found = await unless(["ENOENT"], volume.find(path));
       await using live = found?.live;
       const stat = found?.stat;
@@ -143,8 +143,8 @@ export class Bases {
       // The cache of a network volume may show what was there before.
       const isSure = volume.kind === "local" || (isHead && hadContent);
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
-      if (isSure || (looks > 1 && !isOld)) return { path, entry, head, stat, isHead };
-      if (looks > 1) await sleep(SETTLE_STEP_MS);
+      if (isSure || (attempts > 1 && !isOld)) return { path, entry, head, stat, isHead };
+      if (attempts > 1) await sleep(SETTLE_STEP_MS);
       await volume.refresh(path);
     }
   }
@@ -164,7 +164,7 @@ export class Bases {
   }
 
   /** The content of a base that is a file or link. One that the store lacks is read. */
-  async holding(base: TreeBase): Promise<Holding> {
+  async holding(base: TreeBase): Promise<CurrentFile> {
     const { volume } = this.dependencies;
     const { path, head } = base;
     if (!isExternal(base) && head?.change.content)
@@ -178,7 +178,7 @@ export class Bases {
         return { sha256: await digestOf(handle, sizeBytes, this.signal), sizeBytes, body: NO_BODY };
       };
       const isExact = this.dependencies.archive.allows("exactTrees");
-      return await readAnyway(volume, live, base.stat, { inlineBytesMax: SMALL_BYTES_MAX, isExact, large });
+      return await readAnyway(volume, live, base.stat, { inlineBytesMax: BUFFERED_BYTES_MAX, isExact, large });
     };
     const content = (await unless(["ENOENT"], read()))?.content;
     if (!content || typeOfContent(content) !== base.stat?.type) throw new ChangedMeanwhileError({ path });

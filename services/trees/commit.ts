@@ -6,8 +6,8 @@ import { PACKS_DIRECTORY } from "../history/packs/pack.js";
 import { stampedName } from "../history/packs/stamp.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "../history/retention/carried-policies.js";
 import { Layouts } from "../history/store/layouts.js";
+import type { RevisionId } from "../model/delta.js";
 import type { TreeIntent } from "../model/large-change.js";
-import type { RevisionId } from "../model/loan.js";
 import { movesIn } from "../model/move.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isWithin } from "../model/path.js";
@@ -23,14 +23,14 @@ export interface Ready {
   readonly table: ListedTable | undefined;
   readonly pages: Pages;
   readonly timeMs: number;
-  readonly lenders: readonly RevisionId[];
+  readonly deltaBases: readonly RevisionId[];
   readonly intents: readonly TreeIntent[];
   /** Only the move of an administrator may carry a policy that keeps less than its target had. */
   readonly isByAdministrator: boolean;
 }
 
 /** The commit point of a large transaction: one swap makes its packs and heads count, if its claim still stands (I3). */
-export class Commit {
+export class LargeCommit {
   /** Whether a manifest with the commit was written. From then on, only the manifest tells the outcome. */
   isOffered = false;
   private linked: string[] = [];
@@ -51,7 +51,7 @@ export class Commit {
       if (claim?.pages) return undefined;
       if (claim?.state !== "staging")
         throw new LockFencedError({ path: intents[0]?.path ?? "", operationId: operation });
-      await this.checkLenders(now);
+      await this.checkDeltaBases(now);
       const { packs, heads } = await this.link(now.generation);
       const policies = hasPolicyBelowRoot(now.policies)
         ? carriedPolicies(now.policies, moves ?? movesIn(intents), (target) => unused.has(target))
@@ -91,13 +91,13 @@ export class Commit {
   }
 
   /** A rewrite that counts from here on sees the loans. An earlier one may have removed a lender (H15). */
-  private async checkLenders(now: Manifest): Promise<void> {
-    const { first, lenders } = this.ready;
-    if (lenders.length === 0 || first.generation === now.generation) return;
+  private async checkDeltaBases(now: Manifest): Promise<void> {
+    const { first, deltaBases } = this.ready;
+    if (deltaBases.length === 0 || first.generation === now.generation) return;
     const before = new Set(first.packs.map(({ name }) => name));
     if (first.erasures === now.erasures && now.packs.every(({ name, hasGaps }) => !hasGaps || before.has(name))) return;
     const layouts = new Layouts(this.dependencies.archive.packs, now);
-    for (const lender of lenders) if (!(await layouts.find(lender))) throw new BackupVersionError(lender);
+    for (const deltaBase of deltaBases) if (!(await layouts.find(deltaBase))) throw new BackupVersionError(deltaBase);
   }
 
   /** Gives the drafts the names under which they can enter the generation after `generation`. */

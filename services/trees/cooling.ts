@@ -1,11 +1,11 @@
 import { VolumeUnavailableError } from "../errors/index.js";
-import { hotAmong } from "../history/coordination/offer.js";
+import { hotAmong } from "../history/coordination/reservation.js";
 import { batchesOf, eachOf } from "../model/each.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { abandoning } from "../model/waiting.js";
 import { isFinished } from "../storage/protocol/baton.js";
 import type { TreeDependencies } from "./dependencies.js";
-import type { Intents } from "./intents.js";
+import type { TreeIntents } from "./intents.js";
 
 const ROUNDS_MAX = 4;
 const PARALLEL = 16;
@@ -18,9 +18,9 @@ const HINTS_MAX = 500;
  * Returns once it has seen every path of a transaction without a baton. The claim must stand already: a writer that makes
  * a baton afterwards meets it. Hot paths take a barrier, so their changes are packed before the transaction's (H12).
  */
-export async function cool(dependencies: TreeDependencies, intents: Intents, signal: AbortSignal): Promise<void> {
+export async function cool(dependencies: TreeDependencies, intents: TreeIntents, signal: AbortSignal): Promise<void> {
   const { volume, batons, fence, history } = dependencies;
-  await mendLostBatons(dependencies, intents, signal);
+  await repairLostBatons(dependencies, intents, signal);
   for (let round = 0; ; round++) {
     const found = new Set<FilePath>();
     for await (const paths of batchesOf(intents.paths(), HASHED_MAX)) {
@@ -40,7 +40,7 @@ export async function cool(dependencies: TreeDependencies, intents: Intents, sig
     }
     const taken: FilePath[] = [];
     await eachOf(hot, PARALLEL, async (path) => {
-      const baton = await batons.look(path);
+      const baton = await batons.probe(path);
       if (baton && !isFinished(baton)) taken.push(path);
     });
     // Stops or finishes the owners.
@@ -51,12 +51,16 @@ export async function cool(dependencies: TreeDependencies, intents: Intents, sig
 }
 
 /** Only the index shows that a path with unpacked changes has lost its baton. The transaction would fork its history. */
-async function mendLostBatons({ index, batons, archive }: TreeDependencies, intents: Intents, signal: AbortSignal) {
+async function repairLostBatons(
+  { index, batons, archive }: TreeDependencies,
+  intents: TreeIntents,
+  signal: AbortSignal,
+) {
   for await (const paths of batchesOf(intents.paths(), HINTS_MAX)) {
     signal.throwIfAborted();
     const { heads } = await index.lookUp("", paths);
     await eachOf(heads, PARALLEL, async ([path, operation]) => {
-      if (operation && !archive.mayHave(operation)) await batons.look(path, () => operation);
+      if (operation && !archive.mayHave(operation)) await batons.probe(path, () => operation);
     });
   }
 }

@@ -1,5 +1,5 @@
-import { byKey, fromRow, type Row, toRow } from "../history/heads/entry.js";
-import { merged } from "../history/heads/merged.js";
+import { byKey, fromRow, type HeadRow, toRow } from "../history/heads/entry.js";
+import { mergeSorted } from "../history/heads/merged.js";
 import { TableReader } from "../history/heads/table-reader.js";
 import type { ListedTable } from "../history/manifest/manifest.js";
 import type { Throttle } from "../history/packs/throttle.js";
@@ -13,8 +13,8 @@ const SLAB_BYTES = 64 * 1024;
 
 /** The head entries of a transaction. Most of them wait in tables of their own, so that they need no memory (I14). */
 export class DraftHeads implements AsyncDisposable {
-  private readonly rows: Row[] = [];
-  private room = Buffer.alloc(0);
+  private readonly rows: HeadRow[] = [];
+  private buffer = Buffer.alloc(0);
   private readonly spilled: ListedTable[] = [];
 
   constructor(
@@ -25,9 +25,9 @@ export class DraftHeads implements AsyncDisposable {
   add(entry: HeadEntry): void {
     // Out of Node's shared pool, where it would keep the contents beside it in memory.
     const { key, value } = toRow(entry);
-    if (value.length > this.room.length) this.room = Buffer.allocUnsafeSlow(SLAB_BYTES);
-    this.rows.push({ key, value: this.room.subarray(0, value.copy(this.room)) });
-    this.room = this.room.subarray(value.length);
+    if (value.length > this.buffer.length) this.buffer = Buffer.allocUnsafeSlow(SLAB_BYTES);
+    this.rows.push({ key, value: this.buffer.subarray(0, value.copy(this.buffer)) });
+    this.buffer = this.buffer.subarray(value.length);
   }
 
   async spill(): Promise<void> {
@@ -40,12 +40,12 @@ export class DraftHeads implements AsyncDisposable {
     const reader = new TableReader(this.dependencies.archive.packs.fresh());
     const sources = [...this.spilled.map((table) => reader.scan(table, { leavesAheadMax: 2 })), this.take()];
     const dated = async function* () {
-      for await (const rows of merged(sources)) yield rows.map((row) => datedAt(row, timeMs));
+      for await (const rows of mergeSorted(sources)) yield rows.map((row) => datedAt(row, timeMs));
     };
     return newTable(this.dependencies, DRAFT, dated(), this.throttle);
   }
 
-  private async *take(): AsyncGenerator<Row[]> {
+  private async *take(): AsyncGenerator<HeadRow[]> {
     const rows = this.rows.splice(0).sort(byKey);
     while (rows.length > 0) yield rows.splice(0, ROWS_AT_ONCE);
   }
@@ -56,7 +56,7 @@ export class DraftHeads implements AsyncDisposable {
   }
 }
 
-function datedAt(row: Row, timeMs: number): Row {
+function datedAt(row: HeadRow, timeMs: number): HeadRow {
   const entry = fromRow(row);
   return toRow({ ...entry, timeMs, firstTimeMs: entry.firstTimeMs === entry.timeMs ? timeMs : entry.firstTimeMs });
 }

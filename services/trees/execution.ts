@@ -1,4 +1,4 @@
-import { type Arrival, type Rename, seenOf } from "../history/claims/workplace.js";
+import { type MoveTarget, type Rename, seenOf } from "../history/claims/work-dir.js";
 import { eachOf } from "../model/each.js";
 import { sortedInSlices } from "../model/event-loop.js";
 import type { SpecialFile, TreeIntent } from "../model/large-change.js";
@@ -6,17 +6,17 @@ import { hasContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import type { Identified } from "../storage/protocol/moved-files.js";
 import type { Stat } from "../volume/volume.js";
-import { type Bases, type Holding, isExternal, type TreeBase } from "./bases.js";
+import { type Bases, type CurrentFile, isExternal, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
-import type { Intents } from "./intents.js";
-import type { Packing, Prepared } from "./packing.js";
-import type { Places, Workplace } from "./places.js";
-import type { Order, StagedEntry, Staging } from "./staging.js";
-import type { Survey, Unit } from "./survey.js";
+import type { TreeIntents } from "./intents.js";
+import type { Packing, StagedUnit } from "./packing.js";
+import type { StagedEntry, Staging, StagingRequest } from "./staging.js";
+import type { TreeSurvey, Unit } from "./survey.js";
+import type { TargetDirectories, WorkDir } from "./target-directories.js";
 
-export const PARALLEL = 32;
+export const PATHS_PARALLEL = 32;
 /** How many paths are surveyed together, and how many of them wait for the volume at once. */
-const PACE = { paths: 128, parallel: PARALLEL };
+const PACE = { paths: 128, parallel: PATHS_PARALLEL };
 /** Each step of another change waits for the paths under way in the event loop. */
 const PACE_BESIDE_OTHERS = { paths: 16, parallel: 4 };
 const OTHERS_MS = 1_000;
@@ -24,7 +24,7 @@ const OTHERS_MS = 1_000;
 const TRIP_BYTES = 2 * 1024 * 1024;
 
 /** A path after its survey. */
-type Found = Omit<Prepared, "staged"> & Order;
+type Found = Omit<StagedUnit, "staged"> & StagingRequest;
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
@@ -38,15 +38,21 @@ export class Execution {
   private readonly directories = { clear: [] as Rename[], gone: [] as Rename[] };
 
   constructor(
-    private readonly intents: Intents,
-    private readonly workplace: Workplace,
+    private readonly intents: TreeIntents,
+    private readonly workDir: WorkDir,
     private readonly dependencies: Pick<TreeDependencies, "volume" | "pipeline">,
-    private readonly steps: { bases: Bases; places: Places; survey: Survey; staging: Staging; packing: Packing },
+    private readonly steps: {
+      bases: Bases;
+      targetDirs: TargetDirectories;
+      survey: TreeSurvey;
+      staging: Staging;
+      packing: Packing;
+    },
   ) {}
 
   /** `onBatch` throws when the transaction must not go on. */
   async run(onBatch: (doneCount: number) => Promise<void>): Promise<void> {
-    const { plan } = this.workplace;
+    const { plan } = this.workDir;
     const { all } = this.intents;
     const underWay: { readonly staged: Promise<unknown>; readonly packed: Promise<void> }[] = [];
     let packed: Promise<void> = Promise.resolve();
@@ -77,7 +83,7 @@ export class Execution {
     for (const special of this.intents.specials.values()) await this.planSpecial(special);
     for (const phase of ["clear", "gone"] as const)
       for (const step of await sortedInSlices(this.directories[phase], deepestFirst)) await plan.add(phase, step);
-    for (const step of await sortedInSlices(this.steps.places.late, deepestFirst)) await plan.add("rights", step);
+    for (const step of await sortedInSlices(this.steps.targetDirs.late, deepestFirst)) await plan.add("rights", step);
   }
 
   /** On a network volume the paths wait for the server, and not in the way of others. */
@@ -92,7 +98,7 @@ export class Execution {
     const lacking = (of: TreeBase | undefined) =>
       of && isExternal(of) && hasContent(of.stat?.type) ? bases.holding(of) : undefined;
     const found: (Found | undefined)[] = batch.map(() => undefined);
-    await survey.lookAhead(batch, parallel);
+    await survey.prefetch(batch, parallel);
     await eachOf(batch, parallel, async (intent, at) => {
       const unit = await survey.unitOf(intent);
       if (!unit) return;
@@ -107,7 +113,8 @@ export class Execution {
   }
 
   private *tripsOf(batch: readonly (Found | undefined)[]): Generator<(Found | undefined)[]> {
-    let [from, sizeBytes] = [0, 0];
+    let from = 0;
+    let sizeBytes = 0;
     for (const [at, each] of batch.entries()) {
       sizeBytes += each ? this.steps.staging.loadOf(each.unit) : 0;
       if (sizeBytes < TRIP_BYTES && at < batch.length - 1) continue;
@@ -122,19 +129,19 @@ export class Execution {
     const held = new AsyncDisposableStack();
     const found = trip.filter((each) => each !== undefined);
     const orders = found.filter(({ unit }) => unit.intent.source);
-    const staged = staging.stage(orders, parallel, (unit, given) => packing.lenderOf(unit, given), held);
+    const staged = staging.stage(orders, parallel, (unit, given) => packing.deltaBaseOf(unit, given), held);
     const packed = staged.finally(() => before).then((entries) => this.pack(found, entries));
     return { staged, packed: packed.finally(() => held.disposeAsync()) };
   }
 
   private async pack(trip: readonly Found[], entries: ReadonlyMap<Unit, StagedEntry>): Promise<void> {
     for (const { unit, external, movedExternal, holding } of trip) {
-      const { base, moved, place } = unit;
+      const { base, moved, targetDir } = unit;
       const made = entries.get(unit);
       const staged = moved ? await this.planMove(unit, moved.base, made, holding) : made;
       // One rename replaces a file or link by another. A directory neither replaces nor is replaced.
-      const isRemoved = staged ? base.stat?.type === "directory" : !place || hasContent(base.stat?.type);
-      if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? place) });
+      const isRemoved = staged ? base.stat?.type === "directory" : !targetDir || hasContent(base.stat?.type);
+      if (isRemoved) await this.planRemoval(base, { isReplaced: Boolean(staged ?? targetDir) });
       await this.steps.packing.add({ unit, staged, external, movedExternal });
     }
   }
@@ -144,7 +151,7 @@ export class Execution {
     unit: Unit,
     base: TreeBase,
     staged: StagedEntry | undefined,
-    holding: Holding | undefined,
+    holding: CurrentFile | undefined,
   ): Promise<StagedEntry | undefined> {
     const { stat } = base;
     const target = unit.intent.path;
@@ -156,12 +163,12 @@ export class Execution {
       await this.planRemoval(base, { isLinked: staged?.isLinked === true });
       return staged;
     }
-    const arrival: Arrival = [target, `${staged.content.sizeBytes} ${staged.mtimeNs} ${staged.inode}`];
+    const arrival: MoveTarget = [target, `${staged.content.sizeBytes} ${staged.mtimeNs} ${staged.inode}`];
     await this.planRemoval(base, { isLinked: true, arrival });
-    this.steps.places.unowned.delete(target);
-    this.steps.places.stripped.delete(target);
-    const { lender, read } = staged;
-    return { content: holding.content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, lender, read };
+    this.steps.targetDirs.unowned.delete(target);
+    this.steps.targetDirs.stripped.delete(target);
+    const { deltaBase, read } = staged;
+    return { content: holding.content, inode: stat.inode, mtimeNs: stat.mtimeNs, isLinked: true, deltaBase, read };
   }
 
   private async planSpecial(special: SpecialFile): Promise<void> {
@@ -173,12 +180,12 @@ export class Execution {
 
   private async planRemoval(
     { path, stat }: { readonly path: FilePath; readonly stat: Stat | undefined },
-    { isLinked, isReplaced, arrival }: { isLinked?: boolean; isReplaced?: boolean; arrival?: Arrival | undefined },
+    { isLinked, isReplaced, arrival }: { isLinked?: boolean; isReplaced?: boolean; arrival?: MoveTarget | undefined },
   ): Promise<void> {
     const phase = isReplaced || this.intents.isInTheWay(path) ? "clear" : "gone";
-    const taken = [path, this.workplace.nextName(), seenOf(stat, isLinked)] as const;
+    const taken = [path, this.workDir.nextName(), seenOf(stat, isLinked)] as const;
     const step: Rename = arrival ? [...taken, arrival] : taken;
     if (stat?.type === "directory") this.directories[phase].push(step);
-    else await this.workplace.plan.add(phase, step);
+    else await this.workDir.plan.add(phase, step);
   }
 }

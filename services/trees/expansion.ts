@@ -1,19 +1,19 @@
 import { AlreadyExistsError, ArgumentInvalidError, PathInvalidError, PathNotFoundError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import { forEachInSlices } from "../model/event-loop.js";
-import type { LargeChange, Load, SpecialFile, TreeIntent, Whole } from "../model/large-change.js";
+import type { LargeChange, Load, SpecialFile, SubtreeIntent, TreeIntent } from "../model/large-change.js";
 import { depthIn } from "../model/move.js";
 import { type Intent, isConditional, type Precondition } from "../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import type { Warnings } from "../model/warnings.js";
 import { entriesIn, peekAnew, type TreeEntry, type WalkedEntry } from "../read/query/tree.js";
 import type { Volume } from "../volume/volume.js";
-import { Intents } from "./intents.js";
+import { TreeIntents } from "./intents.js";
 
 const PARALLEL = 16;
 export const ANYTHING: Precondition = { etag: undefined, ifRevision: undefined };
 
-type Between = Extract<Whole, { target: FilePath }>;
+type Between = Extract<SubtreeIntent, { target: FilePath }>;
 
 export const removalOf = ({ path, type }: WalkedEntry, precondition = ANYTHING, isMovedAway = false): TreeIntent => ({
   path,
@@ -68,7 +68,7 @@ export function arrivalOf(whole: Between, { path: from, type }: WalkedEntry, mod
 
 /** The deletion or move of a directory: as an ordinary operation if `entries` has all of it, or else as a large transaction. */
 export function changeOfTree(
-  whole: Whole & { readonly action: "delete" | "move" },
+  whole: SubtreeIntent & { readonly action: "delete" | "move" },
   entries: readonly TreeEntry[] | "large",
 ): { intents: Intent[]; large?: LargeChange } {
   if (entries === "large") return { intents: [], large: { intents: [], wholes: [whole] } };
@@ -89,7 +89,7 @@ export async function expand(
   load: Load,
   warnings: Warnings,
   signal: AbortSignal,
-): Promise<Intents> {
+): Promise<TreeIntents> {
   const { wholes = [], checks = [] } = change;
   const specials = new Map(change.specials?.map((special) => [special.path, special]));
   const intents = [...change.intents];
@@ -103,7 +103,7 @@ export async function expand(
     for (const list of [intents, wholes.filter(({ action }) => action !== "copy")])
       await forEachInSlices<{ readonly path: FilePath }>(list, ({ path }) => named.add(path));
 
-  const addEntry = (whole: Whole, entry: WalkedEntry, mode?: number): void => {
+  const addEntry = (whole: SubtreeIntent, entry: WalkedEntry, mode?: number): void => {
     if (entry.type !== "other") {
       const precondition = entry.path === whole.path ? whole.precondition : ANYTHING;
       if (whole.action !== "copy") add(removalOf(entry, precondition, whole.action === "move"));
@@ -115,7 +115,7 @@ export async function expand(
     }
   };
   /** The directories that are listed next, side by side. */
-  const unlisted: { whole: Whole; path: FilePath }[] = [];
+  const unlisted: { whole: SubtreeIntent; path: FilePath }[] = [];
   await eachOf(wholes, PARALLEL, async (whole) => {
     const { path } = whole;
     load.remove(path);
@@ -129,7 +129,7 @@ export async function expand(
     unlisted.push({ whole, path });
   });
   while (unlisted.length > 0) {
-    const below: { whole: Whole; entry: WalkedEntry }[] = [];
+    const below: { whole: SubtreeIntent; entry: WalkedEntry }[] = [];
     await eachOf(unlisted.splice(0), PARALLEL, async ({ whole, path }) => {
       signal.throwIfAborted();
       await forEachInSlices(await entriesIn(volume, path), (entry) => {
@@ -148,10 +148,10 @@ export async function expand(
       unlisted.push({ whole, path: entry.path });
     });
   }
-  return await Intents.of(intents, checks, specials);
+  return await TreeIntents.of(intents, checks, specials);
 }
 
-async function checkDirectory(volume: Volume, whole: Whole): Promise<void> {
+async function checkDirectory(volume: Volume, whole: SubtreeIntent): Promise<void> {
   const refuse = (field: string, problem: string) =>
     new ArgumentInvalidError({ field, problem: `must be unset for ${whole.path}: ${problem}` });
   if (isConditional(whole.precondition))

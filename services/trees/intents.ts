@@ -9,7 +9,7 @@ import { firstIndex } from "../model/search.js";
 export const makesEntry = ({ source, kind }: TreeIntent): boolean => source !== undefined || kind === "MAKE_DIRECTORY";
 
 /** The changes of a transaction, sorted by path, so a directory comes before all that is in it. */
-export class Intents {
+export class TreeIntents {
   /** The last answer of `isInTheWay`, which holds for all entries of a directory. */
   private inTheWay: { readonly parent: string; readonly is: boolean } | undefined;
 
@@ -24,9 +24,9 @@ export class Intents {
     unsorted: readonly TreeIntent[],
     checks: readonly Check[],
     specials: ReadonlyMap<FilePath, SpecialFile>,
-  ): Promise<Intents> {
+  ): Promise<TreeIntents> {
     const sorted = await sortedInSlices(unsorted, (left, right) => byText(left.path, right.path));
-    const intents = new Intents(sorted, checks, specials);
+    const intents = new TreeIntents(sorted, checks, specials);
     const refuse = (problem: string) => new ArgumentInvalidError({ field: "path", problem });
     let checked = "";
     await forEachInSlices(intents.all, (intent, at) => {

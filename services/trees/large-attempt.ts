@@ -1,5 +1,5 @@
 import { DrainingError, LockFencedError, OutcomeUnknownError } from "../errors/index.js";
-import { DIRECTORIES, PlanWriter, TREES, workplaceOf } from "../history/claims/workplace.js";
+import { DIRECTORIES, PlanWriter, TREES, workDirOf } from "../history/claims/work-dir.js";
 import { claimOf } from "../history/manifest/tree-claim.js";
 import { Throttle } from "../history/packs/throttle.js";
 import { eachOf } from "../model/each.js";
@@ -14,19 +14,19 @@ import type { Identified } from "../storage/protocol/moved-files.js";
 import { stagingOf } from "../storage/protocol/names.js";
 import { succeeded } from "../volume/volume.js";
 import { Bases } from "./bases.js";
-import { Commit } from "./commit.js";
+import { LargeCommit } from "./commit.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Drafts } from "./drafts.js";
-import { Execution, PARALLEL } from "./execution.js";
-import type { Intents } from "./intents.js";
+import { Execution, PATHS_PARALLEL } from "./execution.js";
+import type { TreeIntents } from "./intents.js";
 import { Packing } from "./packing.js";
-import { Places } from "./places.js";
-import { Sources } from "./sources.js";
+import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
-import { Survey } from "./survey.js";
+import { TreeSurvey } from "./survey.js";
+import { TargetDirectories } from "./target-directories.js";
 
 /** How often a transaction at work looks whether a rival has stopped it. The commit does not rely on that. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /**
  * One large transaction's way through its protocol, walked by the replica that runs it:
@@ -40,14 +40,14 @@ const LOOK_MS = 1_000;
  */
 export class LargeAttempt {
   /** As in `Receipt`. */
-  caveats: Pick<Places, "unowned" | "stripped" | "modesWidened"> | undefined;
+  caveats: Pick<TargetDirectories, "unowned" | "stripped" | "modesWidened"> | undefined;
   named: Receipt["named"];
   /** As in `Execution`. */
   copied: readonly Identified[] = [];
   forOldNames: readonly Identified[] = [];
-  private committing: Commit | undefined;
+  private committing: LargeCommit | undefined;
   private receipt: OperationRecord | undefined;
-  private lookedMs = performance.now();
+  private polledMs = performance.now();
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -71,20 +71,20 @@ export class LargeAttempt {
   }
 
   /** All paths of `intents` must have been cold since the claim. */
-  async execute(intents: Intents): Promise<void> {
+  async execute(intents: TreeIntents): Promise<void> {
     const { dependencies, operation, change } = this;
     const { volume, archive, clock } = dependencies;
     const { id, requestId, identity, requestSha256, labels, traceId, signal } = operation;
     annotateStage({ "safefile.paths": intents.all.length });
     const { manifest } = await archive.manifests.current();
-    const home = workplaceOf(id);
+    const home = workDirOf(id);
     // The flush before the commit makes these durable.
     await succeeded(volume.makeDirectory(volume.control(TREES)), ["EEXIST"]);
     for (const name of [home, ...DIRECTORIES.map((each) => `${home}/${each}`)])
       await volume.makeDirectory(volume.control(name));
     let names = 0;
     const { sparesNew = false } = change;
-    const workplace = { home, plan: new PlanWriter(volume, id), sparesNew, nextName: () => names++ };
+    const workDir = { home, plan: new PlanWriter(volume, id), sparesNew, nextName: () => names++ };
     const header = {
       operation: id,
       requestId,
@@ -97,22 +97,22 @@ export class LargeAttempt {
     };
     await using drafts = new Drafts(dependencies, header, this.trees, new Throttle(0, signal));
     const bases = new Bases(dependencies, true, signal);
-    const places = new Places(volume, intents, workplace);
-    const survey = new Survey(volume, intents, bases, places);
-    const sources = new Sources(dependencies, change);
-    const staging = new Staging(dependencies, operation, sources, places, BigInt(header.timeMs) * 1_000_000n);
+    const targetDirs = new TargetDirectories(volume, intents, workDir);
+    const survey = new TreeSurvey(volume, intents, bases, targetDirs);
+    const sources = new ContentSources(dependencies, change);
+    const staging = new Staging(dependencies, operation, sources, targetDirs, BigInt(header.timeMs) * 1_000_000n);
     const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`, signal);
-    await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
-    const execution = new Execution(intents, workplace, dependencies, { bases, places, survey, staging, packing });
+    await eachOf(intents.checks, PATHS_PARALLEL, (check) => survey.check(check));
+    const execution = new Execution(intents, workDir, dependencies, { bases, targetDirs, survey, staging, packing });
     await execution.run(async (doneCount) => {
       this.report({ stage: "execute", doneCount, pathCount: intents.all.length });
       signal.throwIfAborted();
-      if (performance.now() > this.lookedMs + LOOK_MS) await this.assertHeld();
+      if (performance.now() > this.polledMs + POLL_MS) await this.assertHeld();
     });
-    this.caveats = places;
+    this.caveats = targetDirs;
     this.copied = execution.copied;
     this.forOldNames = execution.forOldNames;
-    const pages = await workplace.plan.end();
+    const pages = await workDir.plan.end();
     const receipt = await drafts.end();
     this.named = drafts.named;
     // The staged files and the plan must outlive a power cut, and no retired baton may come back.
@@ -124,7 +124,7 @@ export class LargeAttempt {
     const table = await drafts.table(timeMs);
     const isByAdministrator = operation.linkRights?.mayAdminister() === true;
     const ready = { operation: id, first: manifest, packs: drafts.packs, table, pages, timeMs, isByAdministrator };
-    this.committing = new Commit(dependencies, { ...ready, lenders: packing.uncertain, intents: intents.all });
+    this.committing = new LargeCommit(dependencies, { ...ready, deltaBases: packing.uncertain, intents: intents.all });
   }
 
   /** The caller's deadline and the lease count up to here. */
@@ -162,7 +162,7 @@ export class LargeAttempt {
   private async assertHeld(): Promise<void> {
     const { archive, clientLocks } = this.dependencies;
     const { id, signal } = this.operation;
-    this.lookedMs = performance.now();
+    this.polledMs = performance.now();
     signal.throwIfAborted();
     this.lease.assertHeld();
     await clientLocks.assertInForce(this.operation, this.path);

@@ -1,7 +1,7 @@
 import { permitOf } from "../access/shares.js";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError } from "../errors/index.js";
 import { isClosed } from "../history/coordination/members.js";
-import { hotAmong } from "../history/coordination/offer.js";
+import { hotAmong } from "../history/coordination/reservation.js";
 import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
@@ -32,15 +32,15 @@ import { Bases } from "./bases.js";
 import { cool } from "./cooling.js";
 import { treesOf } from "./cover.js";
 import type { TreeDependencies } from "./dependencies.js";
-import { PARALLEL } from "./execution.js";
+import { PATHS_PARALLEL } from "./execution.js";
 import { expand } from "./expansion.js";
-import type { Intents } from "./intents.js";
+import type { TreeIntents } from "./intents.js";
 import { LargeAttempt } from "./large-attempt.js";
 import { Loads } from "./loads.js";
-import { Places } from "./places.js";
-import { Sources } from "./sources.js";
+import { ContentSources } from "./sources.js";
 import { Staging } from "./staging.js";
-import { Survey } from "./survey.js";
+import { TreeSurvey } from "./survey.js";
+import { TargetDirectories } from "./target-directories.js";
 
 /** Each transaction adds a head table, and each look at a cold path asks them all. */
 const TABLES_MAX = 32;
@@ -193,20 +193,20 @@ export class LargeTransactions {
   }
 
   /** For `validate_only`: checks the paths as they are now. Nothing is locked, so they may change meanwhile. */
-  private async tryOut(operation: Operation, change: LargeChange, intents: Intents): Promise<Receipt> {
+  private async tryOut(operation: Operation, change: LargeChange, intents: TreeIntents): Promise<Receipt> {
     const { dependencies } = this;
     const bases = new Bases(dependencies, false, operation.signal);
-    const places = new Places(dependencies.volume, intents, undefined);
-    const survey = new Survey(dependencies.volume, intents, bases, places);
-    const staging = new Staging(dependencies, operation, new Sources(dependencies, change), places, 0n);
-    await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
-    await eachOf(intents.all, PARALLEL, async (intent) => {
+    const targetDirs = new TargetDirectories(dependencies.volume, intents, undefined);
+    const survey = new TreeSurvey(dependencies.volume, intents, bases, targetDirs);
+    const staging = new Staging(dependencies, operation, new ContentSources(dependencies, change), targetDirs, 0n);
+    await eachOf(intents.checks, PATHS_PARALLEL, (check) => survey.check(check));
+    await eachOf(intents.all, PATHS_PARALLEL, async (intent) => {
       operation.signal.throwIfAborted();
       const unit = await survey.unitOf(intent);
       if (unit) staging.checkLinksBefore(unit);
       if (unit && intent.source) await staging.validate(unit, bases);
     });
-    await eachOf(intents.specials.values(), PARALLEL, (special) => survey.special(special));
+    await eachOf(intents.specials.values(), PATHS_PARALLEL, (special) => survey.special(special));
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   }
 
@@ -284,19 +284,19 @@ export class LargeTransactions {
     const receipt = await claims.receiptOf(claim);
     const { changeCount = Infinity } = (receipt?.requestId && receipt.large) || {};
     if (receipt?.requestId) await index.apply([{ ...receipt, changes: [] }]);
-    let toldCount = 0;
+    let reportedCount = 0;
     for await (const part of changeCount <= NAMED_CHANGES_MAX ? archive.partsOf(claim.operation) : []) {
-      await index.untold.tell(part);
-      toldCount += part.changes.length;
+      await index.pendingNotifications.notify(part);
+      reportedCount += part.changes.length;
     }
-    if (toldCount !== changeCount) await index.untold.tellGap();
+    if (reportedCount !== changeCount) await index.pendingNotifications.notifyGap();
   }
 
   /**
    * Resolves the claims that their owners have left. Throws UnpublishedError. `onPublished` hears of each transaction
    * that this replica has failed to publish before.
    */
-  async tend(onPublished: (operation: OperationId) => void): Promise<void> {
+  async resolveAbandoned(onPublished: (operation: OperationId) => void): Promise<void> {
     const { claims, incarnation, volume, archive } = this.dependencies;
     try {
       await claims.endAll(async (operation) => {

@@ -20,7 +20,8 @@ export class Loads {
     using taken = new DisposableStack();
     const held = [taken.use(this.paths.take(permit, OWN_PATHS)), taken.use(drawFor(permit, "treePaths", OWN_PATHS))];
     const kept = taken.move();
-    let [paths, characters] = [0, 0];
+    let paths = 0;
+    let characters = 0;
     const count = (morePaths: number, moreCharacters: number): void => {
       paths += morePaths;
       characters += moreCharacters;

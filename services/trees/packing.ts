@@ -1,13 +1,13 @@
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
 import { isPackDamage } from "../history/packs/failures.js";
-import { isBorrowed, type PackedBody } from "../history/packs/pack.js";
+import { isDelta, type PackedBody } from "../history/packs/pack.js";
 import type { AddedBody } from "../history/packs/writer.js";
 import { isScattered, Layouts } from "../history/store/layouts.js";
 import { headAfter } from "../history/writers/new-heads.js";
 import type { NewPack } from "../history/writers/new-pack.js";
 import { type Content, sameBytes } from "../model/content.js";
-import { LENT_BYTES_MIN, type RevisionId } from "../model/loan.js";
+import { DELTA_CONTENT_BYTES_MIN, type RevisionId } from "../model/delta.js";
 import { NO_OPERATION } from "../model/operation.js";
 import { isCreateOnly } from "../model/operation-request.js";
 import type { PathChange } from "../model/record.js";
@@ -17,21 +17,21 @@ import { outsideSinceMs } from "../storage/protocol/heads.js";
 import { cancellable } from "../volume/cancellation.js";
 import { succeeded } from "../volume/volume.js";
 import { readLive } from "../write/pipeline/filling.js";
-import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
+import { type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Drafts } from "./drafts.js";
-import { HeadLoans } from "./head-loans.js";
-import type { Given } from "./sources.js";
+import { HeadDeltas } from "./head-deltas.js";
+import type { FileSource } from "./sources.js";
 import type { StagedEntry } from "./staging.js";
-import { asIntent, type Surveyed, type Unit } from "./survey.js";
+import { asIntent, type CheckedPath, type Unit } from "./survey.js";
 
 /** A unit whose files are staged. */
-export interface Prepared {
+export interface StagedUnit {
   readonly unit: Unit;
   readonly staged: StagedEntry | undefined;
   /** What the path holds, and what the source of a move holds, where the store lacks it. */
-  readonly external: Holding | undefined;
-  readonly movedExternal: Holding | undefined;
+  readonly external: CurrentFile | undefined;
+  readonly movedExternal: CurrentFile | undefined;
 }
 
 interface Kept {
@@ -49,7 +49,7 @@ export class Packing {
   /** The newest date of a base, unless a wrong clock gave it. */
   newestMs = 0;
   private layouts: Layouts | undefined;
-  private readonly headLoans: HeadLoans;
+  private readonly headDeltas: HeadDeltas;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -60,46 +60,46 @@ export class Packing {
     private readonly scratch: string,
     private readonly signal: AbortSignal,
   ) {
-    this.headLoans = new HeadLoans(dependencies.archive, this.uncertain);
+    this.headDeltas = new HeadDeltas(dependencies.archive, this.uncertain);
   }
 
   /** The packed revision from which a new file can borrow all its bytes, if any. */
-  async lenderOf({ origin, base }: Unit, given: Given): Promise<RevisionId | undefined> {
+  async deltaBaseOf({ origin, base }: Unit, given: FileSource): Promise<RevisionId | undefined> {
     const { sha256, sizeBytes = 0, earlier, earlierBody } = given;
-    if (!sha256 || sizeBytes < LENT_BYTES_MIN) return undefined;
+    if (!sha256 || sizeBytes < DELTA_CONTENT_BYTES_MIN) return undefined;
     const content = { sha256, sizeBytes };
     const own = earlier && isHeadOf(base, earlier, content) ? base.head : undefined;
     const head = origin && !isExternal(origin) ? origin.head : own;
-    const lender = head
+    const deltaBase = head
       ? { operation: head.record.operation, path: head.change.path, revision: head.change.revision }
       : earlier;
-    if (!lender) return undefined;
+    if (!deltaBase) return undefined;
     const { archive } = this.dependencies;
     const { manifest } = archive.manifests.known;
     if (this.layouts?.manifest !== manifest) this.layouts = new Layouts(archive.packs, manifest);
     const { layouts } = this;
     const isSound = async (body: PackedBody | undefined): Promise<boolean> => {
       if (!body || body === "lost") return false;
-      const layout = isBorrowed(body) ? await layouts.of(body) : undefined;
+      const layout = isDelta(body) ? await layouts.of(body) : undefined;
       return !layout || (layout.runs.every(({ source }) => source?.pack) && !isScattered(layout, content.sizeBytes));
     };
     try {
       const found =
-        head || earlierBody ? { body: head ? head.body : earlierBody, content } : await layouts.find(lender);
+        head || earlierBody ? { body: head ? head.body : earlierBody, content } : await layouts.find(deltaBase);
       if (!found || !sameBytes(found.content.sha256, content.sha256) || !(await isSound(found.body))) return undefined;
     } catch (error) {
       // The pack is damaged, or was replaced a moment ago. The bytes are then stored again.
       if (!isPackDamage(error)) throw error;
       return undefined;
     }
-    if (!head) this.uncertain.push(lender);
-    return lender;
+    if (!head) this.uncertain.push(deltaBase);
+    return deltaBase;
   }
 
-  async add({ unit, staged, external, movedExternal }: Prepared): Promise<void> {
-    const lender = staged?.lender;
-    const { moved, intent, place } = unit;
-    const newBytes = lender || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
+  async add({ unit, staged, external, movedExternal }: StagedUnit): Promise<void> {
+    const deltaBase = staged?.deltaBase;
+    const { moved, intent, targetDir } = unit;
+    const newBytes = deltaBase || movedExternal ? 0 : (staged?.content.sizeBytes ?? 0);
     const keptBytes = (external?.content.sizeBytes ?? 0) + (movedExternal?.content.sizeBytes ?? 0);
     const pack = await this.drafts.packFor(newBytes + keptBytes);
     pack.expect(external || movedExternal ? 2 : 1);
@@ -114,10 +114,13 @@ export class Packing {
     // A change from outside at the origin is the revision before its own in this operation.
     const found = unit.origin === unit.base ? kept : movedKept;
     const isSame =
-      found && content && content.sizeBytes >= LENT_BYTES_MIN && sameBytes(found.content.sha256, content.sha256);
+      found &&
+      content &&
+      content.sizeBytes >= DELTA_CONTENT_BYTES_MIN &&
+      sameBytes(found.content.sha256, content.sha256);
     const { operation } = this.drafts.header;
     const from =
-      isSame && unit.origin ? { operation, path: unit.origin.path, revision: revisionOf(unit.origin) } : lender;
+      isSame && unit.origin ? { operation, path: unit.origin.path, revision: revisionOf(unit.origin) } : deltaBase;
     const id = { operation, path: intent.path, revision };
     const body = staged && content && (await this.bodyOf(pack, id, unit.base, content, from, staged));
     const source = intent.source?.from === "revision" ? intent.source : undefined;
@@ -129,10 +132,10 @@ export class Packing {
       {
         content,
         ...(staged && { inode: staged.inode, mtimeNs: staged.mtimeNs }),
-        ...(place && { directoryMode: place.mode, directoryRights: place.rights }),
-        ...((staged || place) && { kind: intent.kind, directoryBefore: unit.directoryBefore }),
+        ...(targetDir && { directoryMode: targetDir.mode, directoryRights: targetDir.rights }),
+        ...((staged || targetDir) && { kind: intent.kind, directoryBefore: unit.directoryBefore }),
         ...(staged && { directoryMode: 0, directoryRights: undefined }),
-        ...(place && { mtimeNs: 0n }),
+        ...(targetDir && { mtimeNs: 0n }),
         sourceRevision: source?.revision ?? 0,
         movedFrom: intent.movedFrom && { ...intent.movedFrom, revision: moved ? revisionOf(moved.base) : 0 },
       },
@@ -145,30 +148,30 @@ export class Packing {
     id: RevisionId,
     { entry }: TreeBase,
     content: Content,
-    lender: RevisionId | undefined,
+    deltaBase: RevisionId | undefined,
     staged: StagedEntry,
   ) {
     const whole = [{ source: undefined, offset: 0, length: content.sizeBytes }];
     const read = async function* () {
       yield* staged.read();
     };
-    const added = lender
-      ? await pack.addLoan(id, content, lender, whole, [])
-      : ((await this.headLoans.add(pack, id, entry, content, read)) ??
+    const added = deltaBase
+      ? await pack.addDelta(id, content, deltaBase, whole, [])
+      : ((await this.headDeltas.add(pack, id, entry, content, read)) ??
         (await pack.addContent(content, read, false, staged.chunkList)));
     if (added instanceof Error) throw new ChangedMeanwhileError({ path: id.path });
     return added;
   }
 
   /** Stores what another program has left at a path. If that changes meanwhile, a copy holds still. */
-  private async keep(pack: NewPack, base: TreeBase, { content, bytes }: Holding): Promise<Kept> {
+  private async keep(pack: NewPack, base: TreeBase, { content, bytes }: CurrentFile): Promise<Kept> {
     const { volume } = this.dependencies;
     const { path, entry } = base;
     const id = { operation: this.drafts.header.operation, path, revision: revisionOf(base) };
     const read = async function* () {
       yield* bytes ? [bytes] : readLive(volume, path, content.sizeBytes);
     };
-    const body = (await this.headLoans.add(pack, id, entry, content, read)) ?? (await pack.addContent(content, read));
+    const body = (await this.headDeltas.add(pack, id, entry, content, read)) ?? (await pack.addContent(content, read));
     if (!(body instanceof Error)) return { content, body };
     const scratch = volume.control(this.scratch);
     await succeeded(volume.unlink(scratch), ["ENOENT"]);
@@ -185,7 +188,7 @@ export class Packing {
   /** Adds the removal of what the path holds, or with `fields` any other change. */
   private async addChange(
     pack: NewPack,
-    { intent, base, directoryBefore }: Surveyed,
+    { intent, base, directoryBefore }: CheckedPath,
     kept: Kept | undefined,
     body: AddedBody | undefined,
     fields: Partial<PathChange>,

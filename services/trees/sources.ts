@@ -1,17 +1,17 @@
 import { RevisionCorruptError } from "../errors/index.js";
 import type { PackedBody } from "../history/packs/pack.js";
 import type { Content } from "../model/content.js";
+import type { RevisionId } from "../model/delta.js";
 import { eachOf } from "../model/each.js";
 import { metadataOf } from "../model/file-metadata.js";
-import type { LargeChange, Sent } from "../model/large-change.js";
-import type { RevisionId } from "../model/loan.js";
+import type { LargeChange, SentRange } from "../model/large-change.js";
 import type { Copied, Source } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { freeBuffer, spend } from "../model/spent-buffers.js";
 import { ContentCorruptError, ownerOf } from "../storage/objects/store.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { readLive } from "../write/pipeline/filling.js";
-import { type Holding, isExternal, isHeadOf, type TreeBase } from "./bases.js";
+import { type CurrentFile, isExternal, isHeadOf, type TreeBase } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import type { Unit } from "./survey.js";
 
@@ -19,10 +19,10 @@ import type { Unit } from "./survey.js";
 const GAP_BYTES_MAX = 4096;
 const RANGES_PARALLEL = 8;
 
-export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+export type ByteChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Where the bytes of a new file come from. */
-export interface Given extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
+export interface FileSource extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
   readonly attributes: Copied["attributes"];
   /** An older revision with the same bytes, which retention may remove at any time. */
   readonly earlier?: RevisionId | undefined;
@@ -32,13 +32,13 @@ export interface Given extends Partial<Pick<Content, "sha256" | "sizeBytes">> {
   readonly live?: FilePath;
   /** All of them, if they are in memory. */
   readonly bytes?: Uint8Array | undefined;
-  read(): Chunks;
+  read(): ByteChunks;
   /** A cheaper `read`, for a caller that compares the staged file with `sha256`. */
-  readonly readUndigested?: (() => Chunks) | undefined;
+  readonly readUndigested?: (() => ByteChunks) | undefined;
 }
 
 /** Finds the contents that the paths of a transaction get. */
-export class Sources {
+export class ContentSources {
   constructor(
     private readonly dependencies: TreeDependencies,
     private readonly change: LargeChange,
@@ -50,7 +50,7 @@ export class Sources {
       const sent = unit.intent.source;
       return sent?.from === "sent" && sent.sizeBytes > 0 ? [{ unit, sent }] : [];
     });
-    const ranges: { offset: number; end: number; within: { unit: Unit; sent: Sent }[] }[] = [];
+    const ranges: { offset: number; end: number; within: { unit: Unit; sent: SentRange }[] }[] = [];
     for (const each of all.sort((left, right) => left.sent.offset - right.sent.offset)) {
       const { offset, sizeBytes } = each.sent;
       if (offset > (ranges.at(-1)?.end ?? -Infinity) + GAP_BYTES_MAX) ranges.push({ offset, end: 0, within: [] });
@@ -69,7 +69,7 @@ export class Sources {
   }
 
   /** `holding` is that of the unit's origin, and `sent` what `sentFor` has read. */
-  async of({ intent, base, origin }: Unit, holding: Holding | undefined, sent?: Uint8Array): Promise<Given> {
+  async of({ intent, base, origin }: Unit, holding: CurrentFile | undefined, sent?: Uint8Array): Promise<FileSource> {
     const { source } = intent;
     if (origin && holding) {
       const { content, bytes } = holding;
@@ -97,7 +97,7 @@ export class Sources {
   }
 
   /** One record has the content, the place of its bytes, and the lender. For a lost file that is the head, which is at hand. */
-  private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<Given> {
+  private async revision(base: TreeBase, source: Source & { from: "revision" }): Promise<FileSource> {
     const { operation, path, revision } = source;
     const isHead = path === base.path && base.head?.record.operation === operation;
     const found = isHead
@@ -109,7 +109,7 @@ export class Sources {
     return { ...this.stored(base, content, { path, revision }), earlier, earlierBody: found.body };
   }
 
-  private stored(base: TreeBase, content: Content, id: Omit<RevisionId, "operation">): Given {
+  private stored(base: TreeBase, content: Content, id: Omit<RevisionId, "operation">): FileSource {
     const { sha256, sizeBytes, body } = content;
     const packed = "object" in body && body.packed && ownerOf(body.object)?.operation;
     const operation = isHeadOf(base, id, content) ? base.head?.record.operation : packed;
@@ -125,7 +125,7 @@ export class Sources {
   }
 
   /** The attributes that a write keeps. A link has none that would suit a file. */
-  private async replacedBy(base: TreeBase): Promise<Given["attributes"]> {
+  private async replacedBy(base: TreeBase): Promise<FileSource["attributes"]> {
     const { volume } = this.dependencies;
     if (base.stat?.type !== "file") return undefined;
     if (!isExternal(base)) return base.head?.change.content;
@@ -149,7 +149,7 @@ const joined = (parts: readonly Uint8Array[]): Uint8Array => (parts.length === 1
  * Joins chunks of `sizeBytes` together, in a buffer that `held` frees. Chunks that waited for their trip to end would
  * reach V8's old generation. The digest of the staged file shows a source of another size.
  */
-async function inOneBuffer(chunks: Chunks, sizeBytes: number, held?: AsyncDisposableStack): Promise<Uint8Array> {
+async function inOneBuffer(chunks: ByteChunks, sizeBytes: number, held?: AsyncDisposableStack): Promise<Uint8Array> {
   let all: Uint8Array | undefined;
   let filled = 0;
   for await (const chunk of chunks) {
@@ -168,7 +168,7 @@ async function inOneBuffer(chunks: Chunks, sizeBytes: number, held?: AsyncDispos
 }
 
 /** `given` with its `bytes`, unless there are more than `bytesMax`. Its `read` then goes on where this one has stopped. */
-export async function gathered(given: Given, bytesMax: number, held?: AsyncDisposableStack): Promise<Given> {
+export async function gathered(given: FileSource, bytesMax: number, held?: AsyncDisposableStack): Promise<FileSource> {
   const { readUndigested, sizeBytes = Infinity } = given;
   if (readUndigested)
     return sizeBytes > bytesMax ? given : { ...given, bytes: await inOneBuffer(readUndigested(), sizeBytes, held) };

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { createHash, hash } from "node:crypto";
 import { ChangedMeanwhileError, ChecksumMismatchError } from "../errors/index.js";
-import { seenOf } from "../history/claims/workplace.js";
+import { seenOf } from "../history/claims/work-dir.js";
 import { WHOLE_BYTES_MAX as UNCHUNKED_BYTES_MAX } from "../history/packs/chunker.js";
 import type { ChunkList } from "../model/chunk-list.js";
 import { type Content, sameBytes, unsteadyIn } from "../model/content.js";
+import type { RevisionId } from "../model/delta.js";
 import { eachOf } from "../model/each.js";
 import { widensMode } from "../model/file-metadata.js";
 import { sameTarget } from "../model/link.js";
-import type { RevisionId } from "../model/loan.js";
 import type { Operation } from "../model/operation-request.js";
 import { parentOf } from "../model/path.js";
 import { spend } from "../model/spent-buffers.js";
@@ -19,17 +19,17 @@ import { type Made, VolumeFiller } from "../volume/fill/filler.js";
 import type { StageStep } from "../volume/fill/job.js";
 import type { Attributes, Handle, Stat } from "../volume/volume.js";
 import { stepAttributesOf } from "../volume/xattr-writes.js";
-import { pour } from "../write/pipeline/filling.js";
+import { writeChunks } from "../write/pipeline/filling.js";
 import { checkLink, demandLinkTree } from "../write/pipeline/link-rule.js";
 import { type FileRights, isUnowned } from "../write/pipeline/rights.js";
 import { stagedMetadataOf } from "../write/pipeline/staged-metadata.js";
-import { type Bases, type Holding, NO_BODY, SMALL_BYTES_MAX } from "./bases.js";
+import { type Bases, BUFFERED_BYTES_MAX, type CurrentFile, NO_BODY } from "./bases.js";
 import type { TreeDependencies } from "./dependencies.js";
 import { Flushes, UNFLUSHED_BYTES_MAX } from "./flushes.js";
-import { mayBorrowFrom } from "./head-loans.js";
-import type { Places } from "./places.js";
-import { type Chunks, type Given, gathered, type Sources } from "./sources.js";
+import { canBeDeltaBase } from "./head-deltas.js";
+import { type ByteChunks, type ContentSources, type FileSource, gathered } from "./sources.js";
 import { asIntent, type Unit } from "./survey.js";
+import type { TargetDirectories } from "./target-directories.js";
 
 /** Up to this size a file travels to the filler's thread whole. A larger one is written piece by piece. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
@@ -44,27 +44,27 @@ export interface StagedEntry extends Pick<Stat, "inode" | "mtimeNs"> {
   /** It is the file that moves: by a second name, or in the place of its copy. */
   readonly isLinked?: true;
   /** A packed revision with its bytes. */
-  readonly lender?: RevisionId | undefined;
+  readonly deltaBase?: RevisionId | undefined;
   readonly chunkList?: ChunkList | undefined;
-  read(): Chunks;
+  read(): ByteChunks;
 }
 
 /** A unit that gets a file or link. `holding` is that of its origin. */
-export interface Order {
+export interface StagingRequest {
   readonly unit: Unit;
-  readonly holding: Holding | undefined;
+  readonly holding: CurrentFile | undefined;
 }
 
-export type LenderOf = (unit: Unit, given: Given) => Promise<RevisionId | undefined>;
+export type DeltaBaseOf = (unit: Unit, given: FileSource) => Promise<RevisionId | undefined>;
 
 type Wanted = FileRights & Pick<Attributes, "mtimeNs">;
 
 /** A file that is about to be staged. */
-interface Planned extends Order {
+interface Planned extends StagingRequest {
   /** Below `.safefile/`. */
   readonly name: string;
-  readonly given: Given;
-  readonly lender: RevisionId | undefined;
+  readonly given: FileSource;
+  readonly deltaBase: RevisionId | undefined;
   /** A rename changes the change time, but not for what is in a renamed directory. */
   readonly keepsCtime: boolean;
   /** Undefined for a file that is to get a second name. */
@@ -80,12 +80,15 @@ export class Staging {
   constructor(
     private readonly dependencies: TreeDependencies,
     private readonly operation: Operation,
-    private readonly sources: Sources,
-    private readonly places: Places,
+    private readonly sources: ContentSources,
+    private readonly targetDirs: TargetDirectories,
     private readonly nowNs: bigint,
   ) {
     this.filler = VolumeFiller.of(dependencies.volume);
-    this.wholeBytesMax = Math.min(this.filler ? WHOLE_BYTES_MAX : SMALL_BYTES_MAX, dependencies.limits.uploadBytesMax);
+    this.wholeBytesMax = Math.min(
+      this.filler ? WHOLE_BYTES_MAX : BUFFERED_BYTES_MAX,
+      dependencies.limits.uploadBytesMax,
+    );
     this.flushes = new Flushes(dependencies.volume);
   }
 
@@ -98,14 +101,19 @@ export class Staging {
   /** The most bytes of a unit's content that `stage` keeps in memory. */
   private weightOf(unit: Unit): number {
     const sizeBytes = sizeOf(unit) ?? Infinity;
-    return Math.min(sizeBytes, sizeBytes <= this.wholeBytesMax && !unit.moved ? sizeBytes : SMALL_BYTES_MAX);
+    return Math.min(sizeBytes, sizeBytes <= this.wholeBytesMax && !unit.moved ? sizeBytes : BUFFERED_BYTES_MAX);
   }
 
   /**
    * Stages many entries, by unit. Most files take one trip to the filler's thread together. The others, and all of a
    * network volume, take single calls, `parallel` files at once. A large file stays open in `held` until it is packed.
    */
-  async stage(orders: readonly Order[], parallel: number, lenderOf: LenderOf, held: AsyncDisposableStack) {
+  async stage(
+    orders: readonly StagingRequest[],
+    parallel: number,
+    deltaBaseOf: DeltaBaseOf,
+    held: AsyncDisposableStack,
+  ) {
     const entries = new Map<Unit, StagedEntry>();
     const whole = orders.map(({ unit }) => unit).filter((unit) => (sizeOf(unit) ?? 0) <= this.wholeBytesMax);
     const sent = await this.sources.sentFor(whole, held);
@@ -117,11 +125,11 @@ export class Staging {
     const waiting: { file: Planned; step: StageStep }[] = [];
     await eachOf(orders, parallel, async (order, at) => {
       const { unit, holding } = order;
-      const name = await this.places.nameFor(unit.intent.path, seenOf(unit.base.stat));
+      const name = await this.targetDirs.nameFor(unit.intent.path, seenOf(unit.base.stat));
       const given = await this.sources.of(unit, holding, sent.get(unit));
       const target = targetOf(unit, given);
       if (target) return void entries.set(unit, await this.link(unit, name, target, given));
-      const file = await this.plan(order, name, given, await lenderOf(unit, given), held);
+      const file = await this.plan(order, name, given, await deltaBaseOf(unit, given), held);
       const step = this.filler && this.stepOf(file);
       if (step) waiting[at] = { file, step };
       else await finish(file);
@@ -152,18 +160,18 @@ export class Staging {
     const given = await this.sources.of(unit, origin && (await bases.holding(origin)));
     const target = targetOf(unit, given);
     if (target) await this.checkLink(unit, target);
-    else await this.checkRules(unit, given as Required<Given>, given.read);
+    else await this.checkRules(unit, given as Required<FileSource>, given.read);
   }
 
   private async plan(
-    order: Order,
+    order: StagingRequest,
     name: string,
-    found: Given,
-    lender: RevisionId | undefined,
+    found: FileSource,
+    deltaBase: RevisionId | undefined,
     held: AsyncDisposableStack,
   ): Promise<Planned> {
     const { unit, holding } = order;
-    const keepsCtime = (await this.places.of(parentOf(unit.intent.path))).staged !== undefined;
+    const keepsCtime = (await this.targetDirs.of(parentOf(unit.intent.path))).staged !== undefined;
     const isLinked = holding && unit.moved?.base.stat && !unit.keepsOldName;
     const wanted = isLinked ? undefined : await this.wantedFor(unit, found);
     const bytesMax = this.weightOf(unit);
@@ -171,23 +179,28 @@ export class Staging {
     // After a cancellation, the bytes may still be on their way to the parser of a content rule.
     const owner = this.hasRules(unit) ? undefined : held;
     const given = isGathered ? await gathered(found, Math.min(bytesMax, this.wholeBytesMax), owner) : found;
-    return { unit, holding, name, given, lender, keepsCtime, wanted };
+    return { unit, holding, name, given, deltaBase, keepsCtime, wanted };
   }
 
-  private async wantedFor(unit: Unit, { attributes }: Given): Promise<Wanted> {
-    const rights = await this.places.permissions.ofFile(asIntent(unit.intent), attributes, unit.intent.mode);
+  private async wantedFor(unit: Unit, { attributes }: FileSource): Promise<Wanted> {
+    const rights = await this.targetDirs.permissions.ofFile(asIntent(unit.intent), attributes, unit.intent.mode);
     return { ...rights, mtimeNs: this.mtimeOf(unit) };
   }
 
   /** Undefined for a file that is too large for one trip. */
   private stepOf(file: Planned): StageStep | undefined {
-    const { unit, name: path, given, lender, wanted } = file;
+    const { unit, name: path, given, deltaBase, wanted } = file;
     const { live: of, bytes, sizeBytes = Infinity } = given;
     // The pack needs no bytes that it can borrow.
-    const isRead = !bytes && (!lender || this.hasRules(unit));
+    const isRead = !bytes && (!deltaBase || this.hasRules(unit));
     if (!wanted)
       return (
-        of && { is: "hard link", path, of, readBytes: isRead && sizeBytes <= SMALL_BYTES_MAX ? sizeBytes : undefined }
+        of && {
+          is: "hard link",
+          path,
+          of,
+          readBytes: isRead && sizeBytes <= BUFFERED_BYTES_MAX ? sizeBytes : undefined,
+        }
       );
     const attributes = stepAttributesOf(wanted);
     const listsChunks = needsChunks(file, bytes?.length ?? sizeBytes);
@@ -200,32 +213,32 @@ export class Staging {
 
   /** Checks a file as it has read back. */
   private async entryOf(file: Planned, made: Made, chunks = file.given.read): Promise<StagedEntry> {
-    const { unit, given, lender, wanted } = file;
+    const { unit, given, deltaBase, wanted } = file;
     const { intent } = unit;
     const { stat, sha256, bytes = given.bytes, chunkList } = made;
     const read = bytes ? () => [bytes] : chunks;
     if (!wanted) {
       const { path, stat: seen } = (unit.moved as NonNullable<Unit["moved"]>).base;
       if (stat.inode !== seen?.inode) throw new ChangedMeanwhileError({ path });
-      const { content } = file.holding as Holding;
-      return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, lender, read };
+      const { content } = file.holding as CurrentFile;
+      return { content, inode: seen.inode, mtimeNs: seen.mtimeNs, isLinked: true, deltaBase, read };
     }
     const expected = given.sha256 ?? hash("sha256", given.bytes as Uint8Array, "buffer");
     if (!sha256 || !sameBytes(sha256, expected)) throw await this.mismatch(file);
     const { volume } = this.dependencies;
     const { metadata, isStripped } = await stagedMetadataOf(volume, volume.control(file.name), stat, wanted);
     assert.equal(stat.mode, metadata.mode, "the staged file has another mode than asked for");
-    if (isUnowned(wanted.owner, stat.owner)) this.places.unowned.add(intent.path);
-    if (isStripped) this.places.stripped.add(intent.path);
+    if (isUnowned(wanted.owner, stat.owner)) this.targetDirs.unowned.add(intent.path);
+    if (isStripped) this.targetDirs.stripped.add(intent.path);
     const replaced = intent.kind === "WRITE" && unit.base.stat?.type === "file" ? unit.base.stat : undefined;
-    if (widensMode(replaced?.mode, stat.mode)) this.places.modesWidened += 1;
+    if (widensMode(replaced?.mode, stat.mode)) this.targetDirs.modesWidened += 1;
     const { sizeBytes, inode, mtimeNs } = stat;
     const content: Content = {
       ...{ sha256: expected, sizeBytes, ...metadata, body: NO_BODY },
       ...unsteadyIn(given.attributes, expected),
       ...(intent.hardLink && this.dependencies.archive.allows("exactTrees") && { hardLink: inode }),
     };
-    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, lender, chunkList, read };
+    return { content, inode, mtimeNs, ctimeNs: file.keepsCtime ? stat.ctimeNs : undefined, deltaBase, chunkList, read };
   }
 
   /** Does the work of the filler's thread by single calls. */
@@ -262,7 +275,7 @@ export class Staging {
     const inspect = async (sizeBytes: number): Promise<Made> =>
       (await this.filler?.readBack(handle, sizeBytes, needsChunks(file, sizeBytes), signal)) ??
       (await cancellable(signal, () => handle.inspect(sizeBytes)));
-    if (given.live && given.sha256 && (given.sizeBytes ?? 0) > SMALL_BYTES_MAX) {
+    if (given.live && given.sha256 && (given.sizeBytes ?? 0) > BUFFERED_BYTES_MAX) {
       await using live = await volume.locate(given.live);
       await cancellable(signal, () => handle.copyFrom(live));
       // Another program may be appending to it.
@@ -272,8 +285,8 @@ export class Staging {
     }
     const digest = given.sha256 ? undefined : createHash("sha256");
     const chunks = given.bytes ? [given.bytes] : (given.readUndigested ?? given.read)();
-    const { sizeBytes, held: bytes } = await pour(chunks, handle, {
-      heldBytesMax: SMALL_BYTES_MAX,
+    const { sizeBytes, held: bytes } = await writeChunks(chunks, handle, {
+      heldBytesMax: BUFFERED_BYTES_MAX,
       uploadBytesMax: limits.uploadBytesMax,
       field: unit.intent.path,
       onChunk: (chunk) => {
@@ -307,7 +320,7 @@ export class Staging {
   private async checkRules(
     { intent }: Unit,
     { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
-    chunks: Given["read"],
+    chunks: FileSource["read"],
   ) {
     const rules = this.dependencies.contents?.rulesOf(asIntent(intent));
     if (intent.kind === "WRITE" && !intent.hasDigest) rules?.checkWithoutDigest();
@@ -319,16 +332,16 @@ export class Staging {
     await rules?.check({ sha256, sizeBytes, isStable, read }, this.operation);
   }
 
-  private async link(unit: Unit, staged: string, target: Uint8Array, { attributes }: Given): Promise<StagedEntry> {
+  private async link(unit: Unit, staged: string, target: Uint8Array, { attributes }: FileSource): Promise<StagedEntry> {
     const { volume } = this.dependencies;
     const { intent } = unit;
     const name = volume.control(staged);
     await this.checkLink(unit, target);
     // A link that replaces another one keeps the system attributes of that.
     const source = attributes ?? (unit.base.stat?.type === "symlink" ? { systemXattrs: undefined } : undefined);
-    const made = await this.places.permissions.makeLink(asIntent(intent), name, target, source, this.mtimeOf(unit));
-    if (made.isUnowned) this.places.unowned.add(intent.path);
-    if (made.isStripped) this.places.stripped.add(intent.path);
+    const made = await this.targetDirs.permissions.makeLink(asIntent(intent), name, target, source, this.mtimeOf(unit));
+    if (made.isUnowned) this.targetDirs.unowned.add(intent.path);
+    if (made.isStripped) this.targetDirs.stripped.add(intent.path);
     assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
     return { content: made.content, inode: made.inode, mtimeNs: made.mtimeNs, read: () => [target] };
   }
@@ -344,10 +357,10 @@ export class Staging {
 }
 
 /** Whether the pack will store a file in chunks, and not as a delta. */
-const needsChunks = ({ unit, lender }: Planned, sizeBytes: number): boolean =>
-  !lender && sizeBytes > UNCHUNKED_BYTES_MAX && !mayBorrowFrom(unit.base.entry, sizeBytes);
+const needsChunks = ({ unit, deltaBase }: Planned, sizeBytes: number): boolean =>
+  !deltaBase && sizeBytes > UNCHUNKED_BYTES_MAX && !canBeDeltaBase(unit.base.entry, sizeBytes);
 
-const targetOf = ({ intent: { source } }: Unit, { attributes }: Given): Uint8Array | undefined =>
+const targetOf = ({ intent: { source } }: Unit, { attributes }: FileSource): Uint8Array | undefined =>
   source?.from === "link" ? source.target : attributes?.link;
 
 /** Undefined where only the read tells. */

@@ -12,15 +12,15 @@ import { hasContent } from "../model/link.js";
 import type { Check, Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { peekAnew } from "../read/query/tree.js";
-import type { Comeback, Stat, Volume } from "../volume/volume.js";
+import type { RestoredEntry, Stat, Volume } from "../volume/volume.js";
 import { checkCondition, checkPreconditions, foundOf } from "../write/pipeline/preconditions.js";
 import { checkType } from "../write/pipeline/validate.js";
 import type { Bases, Coming, TreeBase } from "./bases.js";
-import { type Intents, makesEntry } from "./intents.js";
-import type { Place, Places } from "./places.js";
+import { makesEntry, type TreeIntents } from "./intents.js";
+import type { TargetDirectories, TargetDirectory } from "./target-directories.js";
 
 /** One path that may change as its intent says. */
-export interface Surveyed {
+export interface CheckedPath {
   readonly intent: TreeIntent;
   readonly base: TreeBase;
   /** The directory that is there now, if the change removes or replaces it, or gives it other rights. */
@@ -28,11 +28,11 @@ export interface Surveyed {
 }
 
 /** A change, with the other path that it takes its content from. */
-export interface Unit extends Surveyed {
+export interface Unit extends CheckedPath {
   /** For a directory: what it will be. */
-  readonly place: Place | undefined;
+  readonly targetDir: TargetDirectory | undefined;
   /** The source of a move, which this unit removes. */
-  readonly moved: Surveyed | undefined;
+  readonly moved: CheckedPath | undefined;
   /** The live file or link whose content the path gets. */
   readonly origin: TreeBase | undefined;
   /** With its inode, a moved file would stay visible at its source to other hosts. So it is copied. */
@@ -43,14 +43,14 @@ export interface Unit extends Surveyed {
 export const asIntent = (intent: TreeIntent): Intent => intent as Intent;
 
 /** Checks each path of a transaction against what it holds: preconditions, types, and the rights of the service. */
-export class Survey {
+export class TreeSurvey {
   private readonly quotas = new Map<number, number>();
 
   constructor(
     private readonly volume: Volume,
-    private readonly intents: Intents,
+    private readonly intents: TreeIntents,
     private readonly bases: Bases,
-    private readonly places: Places,
+    private readonly targetDirs: TargetDirectories,
   ) {}
 
   async check(check: Check): Promise<void> {
@@ -58,11 +58,11 @@ export class Survey {
   }
 
   /** Finds out in bulk what `unitOf` will ask about these intents. */
-  async lookAhead(intents: readonly TreeIntent[], parallel: number): Promise<void> {
+  async prefetch(intents: readonly TreeIntent[], parallel: number): Promise<void> {
     const parents = new Set(intents.filter(makesEntry).map(({ path }) => parentOf(path)));
     const staged = new Set<string>();
     await eachOf(parents, parallel, async (parent) => {
-      if ((await this.places.of(parent)).staged !== undefined) staged.add(parent);
+      if ((await this.targetDirs.of(parent)).staged !== undefined) staged.add(parent);
     });
     const coming = intents.flatMap((intent): Coming[] => {
       const { path, source, movedFrom } = intent;
@@ -71,35 +71,43 @@ export class Survey {
       if (movedFrom) return [own, { path: movedFrom.path, direction: "out" }];
       return source?.from === "held" ? [own, { path: source.path }] : [own];
     });
-    await this.bases.lookAhead(coming, parallel);
+    await this.bases.prefetch(coming, parallel);
   }
 
   /** Undefined where nothing is to be done for this intent. */
   async unitOf(intent: TreeIntent): Promise<Unit | undefined> {
     if (intent.isMovedAway) return undefined;
     if (!makesEntry(intent))
-      return { ...(await this.removal(intent)), place: undefined, moved: undefined, origin: undefined };
+      return { ...(await this.removal(intent)), targetDir: undefined, moved: undefined, origin: undefined };
     const { path, source, movedFrom } = intent;
-    const isMissing = (await this.places.of(parentOf(path))).staged !== undefined;
+    const isMissing = (await this.targetDirs.of(parentOf(path))).staged !== undefined;
     const found = await this.bases.of(path, isMissing, intent.precondition.etag);
-    const base = found.stat && (await this.places.oldNames.drop(path)) ? await this.bases.of(path, true) : found;
+    const base = found.stat && (await this.targetDirs.oldNames.drop(path)) ? await this.bases.of(path, true) : found;
     checkPreconditions(asIntent(intent), foundOf(base));
     const leaving = movedFrom && this.intents.at(movedFrom.path);
     const moved = leaving?.isMovedAway ? await this.removal(leaving) : undefined;
     if (!source) return await this.directory(intent, base, moved);
     const directoryBefore = base.stat && (await this.replaced(intent, base));
-    if (!isMissing) await this.bases.dryRun(path, "in", this.comebackOf(intent));
+    if (!isMissing) await this.bases.dryRun(path, "in", this.restoredEntryOf(intent));
     const origin = source.from === "held" ? await this.held(source) : source.from === "base" ? base : moved?.base;
     if (origin && !hasContent(origin.stat?.type))
       throw new PathNotPlainError({ path: origin.path, what: `${origin.stat?.type}` });
-    return { intent, base, directoryBefore, place: undefined, moved, origin, keepsOldName: this.keepsOldName(intent) };
+    return {
+      intent,
+      base,
+      directoryBefore,
+      targetDir: undefined,
+      moved,
+      origin,
+      keepsOldName: this.keepsOldName(intent),
+    };
   }
 
   /**
    * A new directory is refused below a project quota, since its files are not counted. A restore then makes it
    * singly.
    */
-  private comebackOf({ kind, source }: TreeIntent): Comeback | undefined {
+  private restoredEntryOf({ kind, source }: TreeIntent): RestoredEntry | undefined {
     if (kind !== "RESTORE" || source?.from !== "revision") return undefined;
     return { sizeBytes: source.sizeBytes, quotas: this.quotas };
   }
@@ -128,7 +136,7 @@ export class Survey {
     return base;
   }
 
-  private async removal(intent: TreeIntent): Promise<Surveyed> {
+  private async removal(intent: TreeIntent): Promise<CheckedPath> {
     const { path } = intent;
     const base = await this.bases.of(path, false, intent.precondition.etag);
     checkPreconditions(asIntent(intent), foundOf(base));
@@ -143,7 +151,7 @@ export class Survey {
   }
 
   /** Checks what a file or link replaces. */
-  private async replaced(intent: TreeIntent, base: TreeBase): Promise<Surveyed["directoryBefore"]> {
+  private async replaced(intent: TreeIntent, base: TreeBase): Promise<CheckedPath["directoryBefore"]> {
     const type = base.stat?.type ?? "other";
     if (!intent.replacesType || type === "other") checkType(asIntent(intent), { type });
     if (type !== "directory") return undefined;
@@ -152,7 +160,7 @@ export class Survey {
   }
 
   /** Checks that the transaction takes all entries out of a directory, and returns what that is now. */
-  private async emptied({ path, isListed }: TreeIntent, base: TreeBase): Promise<Surveyed["directoryBefore"]> {
+  private async emptied({ path, isListed }: TreeIntent, base: TreeBase): Promise<CheckedPath["directoryBefore"]> {
     for (const { name } of isListed ? [] : await this.volume.listLive(path)) {
       const entry = `${path}/${name}` as FilePath;
       if (!this.intents.at(entry) && !this.intents.specials.has(entry)) throw new DirectoryNotEmptyError({ path });
@@ -160,23 +168,27 @@ export class Survey {
     return await this.directoryAt(base);
   }
 
-  private async directoryAt({ path, stat }: TreeBase): Promise<NonNullable<Surveyed["directoryBefore"]>> {
+  private async directoryAt({ path, stat }: TreeBase): Promise<NonNullable<CheckedPath["directoryBefore"]>> {
     const rights = await this.volume.rights(path);
     if (!stat || !rights) throw new ChangedMeanwhileError({ path });
     return { mode: stat.mode, rights };
   }
 
-  private async directory(intent: TreeIntent, base: TreeBase, moved: Surveyed | undefined): Promise<Unit | undefined> {
+  private async directory(
+    intent: TreeIntent,
+    base: TreeBase,
+    moved: CheckedPath | undefined,
+  ): Promise<Unit | undefined> {
     const { path } = intent;
     const type = base.stat?.type;
     if (type === "other") throw new PathNotPlainError({ path, what: type });
-    const place = await this.places.of(path);
-    if ((type === "directory") !== (place.staged === undefined)) throw new ChangedMeanwhileError({ path });
+    const targetDir = await this.targetDirs.of(path);
+    if ((type === "directory") !== (targetDir.staged === undefined)) throw new ChangedMeanwhileError({ path });
     if (hasContent(type)) await this.bases.dryRun(path, "out");
-    const unit = { intent, base, directoryBefore: undefined, place, moved, origin: undefined };
+    const unit = { intent, base, directoryBefore: undefined, targetDir, moved, origin: undefined };
     if (type !== "directory") return unit;
     const before = await this.directoryAt(base);
-    if (before.mode === place.mode && hasDirectoryRights(before.rights, place.rights)) return undefined;
+    if (before.mode === targetDir.mode && hasDirectoryRights(before.rights, targetDir.rights)) return undefined;
     // Throws if the service may not change it. After the commit that would be too late.
     await this.volume.giveRights(path, before.mode, before.rights);
     return { ...unit, directoryBefore: before };

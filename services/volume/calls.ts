@@ -1,10 +1,10 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
-import type { Found } from "./stat.js";
-import type { Direction, FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
+import type { StatInDirectory } from "./stat.js";
+import type { Direction, FileOwner, Inspected, Stat, StatAndBytes, Surveyed } from "./volume.js";
 
 /** What `FileCalls.fill` gives to an empty file. */
-export interface Filling {
+export interface FileFill {
   readonly bytes: Uint8Array;
   /** Set as far as this process has the right to. */
   readonly owner: FileOwner | undefined;
@@ -38,11 +38,11 @@ export interface FileCalls {
   /** Writes a file's dirty pages back, and waits for them. */
   writeBack(fd: number): Promise<void>;
   /** In one call: write, the start of a write-back, fchown, fchmod, futimens and inspect. */
-  fill(fd: number, filling: Filling): Promise<Inspected>;
+  fill(fd: number, filling: FileFill): Promise<Inspected>;
   /** What is at `name` in the directory `path`: openBeneath, lstat, close. Undefined when the first failed. */
-  lookBeneath(root: number, path: string, name: string): Promise<{ readonly stat: Stat | undefined } | undefined>;
-  /** As `lookBeneath`, but the directory stays open. */
-  findBeneath(root: number, path: string, name: string): Promise<Found | undefined>;
+  statBeneath(root: number, path: string, name: string): Promise<{ readonly stat: Stat | undefined } | undefined>;
+  /** As `statBeneath`, but the directory stays open. */
+  findBeneath(root: number, path: string, name: string): Promise<StatInDirectory | undefined>;
   /** `Volume.survey`. Empty where this is no faster than the single calls. */
   survey(
     root: number,
@@ -52,10 +52,10 @@ export interface FileCalls {
   ): Promise<(Surveyed | undefined)[]>;
   /** `Volume.listAll`. Empty where this is no faster than the single calls. */
   listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;
-  /** `Volume.glance`. Undefined when a call failed, or where this is no faster than the single calls. */
-  glance(root: number, path: string, bytesMax: number): Promise<Glance | undefined>;
+  /** `Volume.statAndRead`. Undefined when a call failed, or where this is no faster than the single calls. */
+  statAndRead(root: number, path: string, bytesMax: number): Promise<StatAndBytes | undefined>;
   /**
-   * As `lookBeneath`; for a plain file also its digest, and whether it has extended attributes. Undefined also where
+   * As `statBeneath`; for a plain file also its digest, and whether it has extended attributes. Undefined also where
    * the caller has to make the single calls.
    */
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;

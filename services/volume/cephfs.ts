@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { FileCalls } from "./calls.js";
-import { giveRights, pool, writeContent } from "./pool.js";
-import { steady } from "./steady.js";
+import { networkFileCalls } from "./network-calls.js";
+import { pool, setModeAndOwner, writeContent } from "./pool.js";
 
 /** The kernel's client, and the one in user space, as proc_pid_mountinfo(5) names them. */
 const TYPES = ["ceph", "fuse.ceph-fuse"];
@@ -20,17 +20,17 @@ export function isOnCephFs(directory: number): boolean {
  * each server that holds a copy, or once more when the file is closed.
  */
 export const cephCalls: FileCalls = {
-  ...steady,
+  ...networkFileCalls,
   async fill(fd, filling) {
     const { bytes, mtimeNs, isNow } = filling;
-    if (!isNow) return await steady.fill(fd, filling);
+    if (!isNow) return await networkFileCalls.fill(fd, filling);
     await writeContent(fd, bytes);
     const inspected = await pool.inspect(fd, bytes.length);
     const writtenMs = Number(inspected.stat.mtimeNs / 1_000_000n);
     // The times of a path's files must grow, also after a change by a replica whose clock is ahead.
     if (writtenMs >= Number(mtimeNs / 1_000_000n) && writtenMs <= Date.now())
-      return await giveRights(fd, filling, inspected);
+      return await setModeAndOwner(fd, filling, inspected);
     await pool.futimens(fd, mtimeNs);
-    return await giveRights(fd, filling, { ...inspected, stat: await pool.fstat(fd) });
+    return await setModeAndOwner(fd, filling, { ...inspected, stat: await pool.fstat(fd) });
   },
 };

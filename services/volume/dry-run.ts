@@ -1,11 +1,11 @@
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
-import { isLiftable } from "./lifts.js";
-import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
+import { canOverrideMode } from "./mode-overrides.js";
+import { assertWritable, type ExtendedStat, extendedStatOf, isWritableSync, statusSync } from "./native.js";
 import { assertQuota, maySetProjects } from "./project-move.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
 import { volumeUser } from "./user.js";
-import { type Comeback, codeOf, type Direction, NotPlainError, type Verdicts } from "./volume.js";
+import { codeOf, type Direction, type DryRunCache, NotPlainError, type RestoredEntry } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
@@ -16,7 +16,7 @@ export interface PlannedRename {
   readonly directory: number;
   readonly control: number;
   readonly isGuarded?: boolean | undefined;
-  readonly comeback?: Comeback | undefined;
+  readonly restoredEntry?: RestoredEntry | undefined;
 }
 
 /**
@@ -26,17 +26,17 @@ export interface PlannedRename {
 export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "CephFS quotas"): Promise<void> {
   const { path, direction, directory, control } = planned;
   const [own, parent, found] = await Promise.all([
-    statusOf(control, ""),
-    statusOf(directory, ""),
-    statusOf(directory, baseNameOf(path)),
+    extendedStatOf(control, ""),
+    extendedStatOf(directory, ""),
+    extendedStatOf(directory, baseNameOf(path)),
   ]);
   // If their attributes cannot be read, the change is not refused beforehand.
   if (!own || !parent) return;
   assertSameMount(path, own, parent, found);
   assertSameEncryption(direction, own, parent);
   await assertWritable(`/proc/self/fd/${directory}`).catch(async (error: unknown) => {
-    const mayLift = codeOf(error) === "EACCES" && !planned.isGuarded && !parent.isFrozen;
-    if (!mayLift || !(await isLiftable(directory))) throw error;
+    const mayOverrideMode = codeOf(error) === "EACCES" && !planned.isGuarded && !parent.isFrozen;
+    if (!mayOverrideMode || !(await canOverrideMode(directory))) throw error;
   });
   if (found) assertMovable(found, parent);
   if (boundaries === "CephFS quotas" && (await crossesCephQuota(control, directory, path.split("/").length - 1)))
@@ -44,23 +44,24 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   const live = boundaries === "projects" && projectHolder(planned, found);
   if (!live || !crossesProjects(direction, await projectOf(`/proc/self/fd/${control}/.`), await projectOf(live)))
     return;
-  if (direction === "out" || !planned.comeback || !maySetProjects()) throw refused("EXDEV", "another quota project");
-  await assertQuota(directory, planned.comeback);
+  if (direction === "out" || !planned.restoredEntry || !maySetProjects())
+    throw refused("EXDEV", "another quota project");
+  await assertQuota(directory, planned.restoredEntry);
 }
 
 /** All of an entry that `dryRun` looks at, but for its project. In one directory, kindred entries get the same verdict. */
-export const kindredOf = (direction: Direction, found: ExtendedStat | undefined): string =>
+export const verdictKeyOf = (direction: Direction, found: ExtendedStat | undefined): string =>
   found ? `${direction} ${found.mount} ${found.isFrozen} ${found.uid}` : direction;
 
 /** Has `judge` run for the first of kindred entries. The others cost a network volume one look instead of six calls or more. */
-export async function onceForKindred(
-  verdicts: Verdicts,
+export async function oncePerVerdictKey(
+  verdicts: DryRunCache,
   root: number,
   path: FilePath,
   direction: Direction,
   judge: () => Promise<void>,
 ): Promise<void> {
-  const key = `${kindredOf(direction, await statusOf(root, path))} ${parentOf(path)}`;
+  const key = `${verdictKeyOf(direction, await extendedStatOf(root, path))} ${parentOf(path)}`;
   const known = verdicts.get(key);
   // A refusal has to name its own path, and may have come from a stale name.
   if (known) return await known.catch(judge);
@@ -71,7 +72,8 @@ export async function onceForKindred(
 /** Whether `dryRun` would throw nothing on a local volume, found out on this thread. */
 export function isChangeableSync(planned: PlannedRename): boolean {
   const { path, direction, directory, control } = planned;
-  const [own, parent] = [statusSync(control, ""), statusSync(directory, "")];
+  const own = statusSync(control, "");
+  const parent = statusSync(directory, "");
   const found = statusSync(directory, baseNameOf(path));
   if (!own || !parent) return true;
   try {

@@ -1,10 +1,10 @@
 import { mkdir, readdir, rename, unlink, writeFile } from "node:fs/promises";
-import { pulse } from "./pulse.js";
 import { readWhole, untilFresh } from "./stale-names.js";
+import { stallDetector } from "./stall-detector.js";
 import { ruleOf } from "./store-names.js";
 import { succeeded, unless, type Volume } from "./volume.js";
 
-const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => pulse.watch(make()));
+const call = <T>(make: () => Promise<T>): Promise<T> => untilFresh(() => stallDetector.watch(make()));
 
 /**
  * A directory below `.safefile/` whose files no promise depends on. They are never flushed, and a failed close does not

@@ -8,11 +8,11 @@ const KEPT_CHARS_MAX = 50;
 
 /** A listing of `directory` without its foreign names. */
 export function ownAmong(directory: Name, names: string[] | undefined): string[] | undefined {
-  const rule = names?.length ? ruleOf(directory.place) : undefined;
+  const rule = names?.length ? ruleOf(directory.controlPath) : undefined;
   return rule?.isFiltered ? names?.filter((name) => rule.own.test(name)) : names;
 }
 
-/** A name without a `place` is not filtered. */
+/** A name without a `controlPath` is not filtered. */
 const listAll = async (volume: Volume, { at }: Name): Promise<string[]> =>
   (await unless(["ENOTDIR", "ESTALE"], volume.list({ at }))) ?? [];
 
@@ -24,25 +24,27 @@ export async function pastForeign(volume: Volume, directory: Name, remove: () =>
   try {
     await remove();
   } catch (error) {
-    const rule = ["ENOTEMPTY", "EEXIST"].includes(codeOf(error) ?? "") ? ruleOf(directory.place) : undefined;
+    const rule = ["ENOTEMPTY", "EEXIST"].includes(codeOf(error) ?? "") ? ruleOf(directory.controlPath) : undefined;
     const names = rule?.isFiltered ? await listAll(volume, directory) : [];
     if (names.length === 0 || names.some((name) => rule?.own.test(name))) throw error;
     await succeeded(volume.makeDirectory(volume.control("found")), ["EEXIST"]);
     for (const name of names) {
       const kept = `found/${MOVED_FOREIGN}${ulid()}.${name.replace(/[^\w.@-]/g, "_").slice(0, KEPT_CHARS_MAX)}`;
-      await succeeded(volume.rename(volume.control(`${directory.place}/${name}`), volume.control(kept)), ["ENOENT"]);
+      await succeeded(volume.rename(volume.control(`${directory.controlPath}/${name}`), volume.control(kept)), [
+        "ENOENT",
+      ]);
     }
     await remove();
   }
 }
 
-async function* foreignBelow(volume: Volume, place: string, signal?: AbortSignal): AsyncGenerator<string> {
+async function* foreignBelow(volume: Volume, controlPath: string, signal?: AbortSignal): AsyncGenerator<string> {
   signal?.throwIfAborted();
-  const own = ruleOf(place)?.own;
+  const own = ruleOf(controlPath)?.own;
   // The users of a directory report it if that does not list.
-  const names = await listAll(volume, volume.control(place)).catch((): string[] => []);
+  const names = await listAll(volume, volume.control(controlPath)).catch((): string[] => []);
   for (const name of names.sort()) {
-    const below = place === "." ? name : `${place}/${name}`;
+    const below = controlPath === "." ? name : `${controlPath}/${name}`;
     if (!own?.test(name)) yield below;
     else if (ruleOf(below)) yield* foreignBelow(volume, below, signal);
   }
@@ -56,8 +58,9 @@ export async function describeForeign(volume: Volume, signal?: AbortSignal): Pro
 }
 
 async function describeIn(volume: Volume, shown: string, signal?: AbortSignal): Promise<string | undefined> {
-  let [first, count] = ["", 0];
-  for await (const place of foreignBelow(volume, ".", signal)) if (++count === 1) first = place;
+  let first = "";
+  let count = 0;
+  for await (const controlPath of foreignBelow(volume, ".", signal)) if (++count === 1) first = controlPath;
   if (count === 0) return undefined;
   const what = `${JSON.stringify(first)}${count > 1 ? ` and ${count - 1} more` : ""}`;
   return (

@@ -5,7 +5,7 @@ import { withoutGroup } from "../model/lost-group.js";
 import type { FileCalls } from "./calls.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
-import { copyFile, fdatasync, ftruncate, give, some, writev } from "./pool.js";
+import { copyFile, fdatasync, ftruncate, setOwner, some, writev } from "./pool.js";
 import { type Attributes, DurabilityError, type Handle, type Inspected, type Name, type Stat } from "./volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, writeXattrs } from "./xattr-writes.js";
 
@@ -14,7 +14,7 @@ const CLOSED = -1;
 /** Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10). */
 export type OnDurabilityError = (error: DurabilityError) => void;
 
-export function failed(onDurabilityError: OnDurabilityError, cause: unknown): DurabilityError {
+export function durabilityFailure(onDurabilityError: OnDurabilityError, cause: unknown): DurabilityError {
   const error = new DurabilityError(cause);
   onDurabilityError(error);
   return error;
@@ -83,7 +83,7 @@ export class PosixHandle implements Handle {
     // may close the descriptor then, and its number may become another file's.
     await allOf([
       // Only root may give files away. Otherwise the file stays the service's own, as with any editor.
-      owner && give(this.fd, owner),
+      owner && setOwner(this.fd, owner),
       this.calls.fchmod(this.fd, mode),
       this.calls.futimens(this.fd, attributes.mtimeNs),
     ]);
@@ -94,7 +94,7 @@ export class PosixHandle implements Handle {
   private async setGroup(wanted: Attributes): Promise<Attributes> {
     if (!wanted.owner) return wanted;
     const { gid } = wanted.owner;
-    await give(this.fd, { uid: -1, gid });
+    await setOwner(this.fd, { uid: -1, gid });
     return (await this.stat()).owner.gid === gid ? wanted : withoutGroup(wanted);
   }
 
@@ -160,7 +160,7 @@ export class PosixHandle implements Handle {
     try {
       await this.calls.writeBack(this.fd);
     } catch (error) {
-      throw failed(this.onDurabilityError, error);
+      throw durabilityFailure(this.onDurabilityError, error);
     }
   }
 
@@ -169,14 +169,14 @@ export class PosixHandle implements Handle {
     try {
       await fdatasync(this.fd);
     } catch (error) {
-      throw failed(this.onDurabilityError, error);
+      throw durabilityFailure(this.onDurabilityError, error);
     }
   }
 
   /** The file is closed, with or without `error`. Its number may be another file's by now. */
   closed(error?: unknown): void {
     this.fd = CLOSED;
-    if (error !== undefined && !this.isFlushed) failed(this.onDurabilityError, error);
+    if (error !== undefined && !this.isFlushed) durabilityFailure(this.onDurabilityError, error);
   }
 
   /** Never throws: a failed close that may lose data goes to `onDurabilityError`, which ends the incarnation. */

@@ -3,7 +3,7 @@ import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
 import { throwIfCancelled } from "./cancellation.js";
 import { beginWriteBack, callInPool, libc } from "./native.js";
-import { counted } from "./pulse.js";
+import { tracked } from "./stall-detector.js";
 import { codeOf, type Handle, succeeded, unless } from "./volume.js";
 
 /** Most file systems allocate blocks of this size. */
@@ -16,11 +16,15 @@ const RANGE_BYTES = 16 * 1024 * 1024;
 /** Errors of the kernel where files cannot share blocks. */
 const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVAL"];
 
-const [open, close] = [counted(promisify(fs.open)), counted(promisify(fs.close))];
-const [read, write] = [counted(promisify(fs.read)), counted(promisify(fs.write))];
-const [stat, truncate] = [counted(promisify(fs.stat)), counted(promisify(fs.ftruncate))];
-const [copyFile, chmod] = [counted(promisify(fs.copyFile)), counted(promisify(fs.chmod))];
-const unlink = counted(promisify(fs.unlink));
+const open = tracked(promisify(fs.open));
+const close = tracked(promisify(fs.close));
+const read = tracked(promisify(fs.read));
+const write = tracked(promisify(fs.write));
+const stat = tracked(promisify(fs.stat));
+const truncate = tracked(promisify(fs.ftruncate));
+const copyFile = tracked(promisify(fs.copyFile));
+const chmod = tracked(promisify(fs.chmod));
+const unlink = tracked(promisify(fs.unlink));
 const copyRange = libc.func(
   "int64_t copy_file_range(int from, void *at, int to, void *end, size_t size, uint32_t flags)",
 );

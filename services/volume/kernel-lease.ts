@@ -4,7 +4,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { type Patience, retry } from "../model/waiting.js";
+import { type RetryLimits, retry } from "../model/waiting.js";
 import { codeOf } from "./volume.js";
 
 /** A call makes its signal only when that is read. */
@@ -27,7 +27,7 @@ export async function cancellingLeaseWaits<T>(waiter: Waiter, work: () => Promis
 export const completingLeaseWaits = <T>(work: () => T): T => scopes.run(undefined, work);
 
 /** By default the kernel takes the lease from a silent holder after 45 s (fs.lease-break-time). */
-export const LEASE_BREAK: Patience = {
+export const LEASE_BREAK: RetryLimits = {
   msMax: 50_000,
   pauseMs: (attempt) => Math.min(2 ** attempt, 200),
   get signal() {

@@ -17,10 +17,10 @@ import { listSync, surveySync } from "./survey.js";
 import {
   fillSync,
   inspectSync,
-  lookSync,
   readAtSync,
   releaseSync,
   rightsOfOpenSync,
+  statIfExistsSync,
   statOfSync,
   withDirectorySync,
   withPlainSync,
@@ -35,7 +35,7 @@ export type CallName = keyof FileCalls;
 Error.stackTraceLimit = 0;
 
 /** A call as it is sent. A read has the number of bytes in the place of the buffer. */
-export type Sent = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
+export type SentCall = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
 export type KernelResult = readonly [value: unknown] | readonly [code: string, message: string];
@@ -56,13 +56,13 @@ const KERNEL: Implementations = {
     const owner = uid === undefined || gid === undefined ? undefined : { uid, gid };
     return packInspected(fillSync(fd, { bytes, mode, mtimeNs, owner }));
   },
-  lookBeneath: (root: number, path: string, name: string) =>
-    withDirectorySync(root, path, (directory) => ({ stat: lookSync(`/proc/self/fd/${directory}/${name}`) })),
+  statBeneath: (root: number, path: string, name: string) =>
+    withDirectorySync(root, path, (directory) => ({ stat: statIfExistsSync(`/proc/self/fd/${directory}/${name}`) })),
   findBeneath(root: number, path: string, name: string): PackedFound | undefined {
     const directory = openBeneathSync(root, path);
     if (directory === undefined) return undefined;
     try {
-      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
+      const found = statIfExistsSync(`/proc/self/fd/${directory}/${name}`);
       return [directory, found && packStat(found)];
     } catch (error) {
       releaseSync(directory);
@@ -72,7 +72,7 @@ const KERNEL: Implementations = {
   inspect: (fd: number, sizeBytes: number) => packInspected(inspectSync(fd, sizeBytes)),
   survey: surveySync,
   listAll: (control: number, names: readonly string[]) => names.map((name) => listSync(control, name)),
-  glance(root: number, path: string, bytesMax: number) {
+  statAndRead(root: number, path: string, bytesMax: number) {
     const fd = openFileSync(root, path, bytesMax > 0);
     if (fd === undefined) return undefined;
     try {
@@ -115,7 +115,7 @@ const KERNEL: Implementations = {
 };
 
 function examine(at: string, sizeBytes: number): ExaminedEntry | undefined {
-  const found = lookSync(at);
+  const found = statIfExistsSync(at);
   if (found?.type !== "file") return { stat: found };
   return withPlainSync(at, (fd, stat) => {
     const hasXattrs = hasXattrsSync(fd);
@@ -131,7 +131,7 @@ function loadJobs(file: string): void {
   Object.assign(JOBS, createRequire(import.meta.url)(file).JOBS);
 }
 
-function make([name, ...values]: Sent): KernelResult {
+function make([name, ...values]: SentCall): KernelResult {
   try {
     return [name === "loadJobs" ? loadJobs(values[0] as string) : KERNEL[name as CallName](...(values as never[]))];
   } catch (error) {
@@ -141,7 +141,7 @@ function make([name, ...values]: Sent): KernelResult {
 }
 
 // A job awaits only values that are there already, so each message is answered before the next one is received.
-parentPort?.on("message", async (calls: readonly Sent[]) => {
+parentPort?.on("message", async (calls: readonly SentCall[]) => {
   const answers: KernelResult[] = [];
   for (const call of calls) {
     const [kind, name, root, control, job] = call as readonly [string, string, number, number, unknown];

@@ -25,14 +25,14 @@ const LOCAL_TYPES: ReadonlyMap<number, string> = new Map([
   [0x858458f6, "ramfs"],
 ]);
 
-export interface Judged {
+export interface DetectedKind {
   readonly kind: VolumeKind;
   /** The reason, for the log. */
   readonly why: string;
 }
 
 /** Judges a volume by the setting and by its file system's number in statfs(2). */
-export function judge(setting: "auto" | VolumeKind, type: number): Judged {
+export function judge(setting: "auto" | VolumeKind, type: number): DetectedKind {
   if (setting !== "auto") return { kind: setting, why: `volumeKind is set to ${setting}` };
   const name = LOCAL_TYPES.get(type);
   if (name !== undefined) return { kind: "local", why: `only one host can mount its file system, ${name}` };

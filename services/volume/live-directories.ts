@@ -5,7 +5,7 @@ import type { FileCalls } from "./calls.js";
 import { deniedAt, naming } from "./denied.js";
 import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
-import type { Lifts, Needed } from "./lifts.js";
+import type { ModeOverrides, Needed } from "./mode-overrides.js";
 import { O_PATH } from "./native.js";
 import { moveToProject } from "./project-move.js";
 import { readRights } from "./rights.js";
@@ -22,7 +22,7 @@ export class LiveDirectories {
   constructor(
     private readonly calls: FileCalls,
     private readonly root: number,
-    private readonly lifts: Lifts,
+    private readonly modeOverrides: ModeOverrides,
     /** The descriptor of `.safefile`, on a network volume. */
     private readonly control: number | undefined,
   ) {}
@@ -83,15 +83,15 @@ export class LiveDirectories {
   change(call: () => Promise<void>, names: readonly Name[], isMove = false): Promise<void> {
     const live = names.filter((name) => name instanceof HeldName);
     if (!live[0]) return call();
-    const lifted = async (refusal: unknown): Promise<void> => {
+    const overridden = async (refusal: unknown): Promise<void> => {
       if (codeOf(refusal) !== "EACCES") throw refusal;
       const needed: Needed[] = live.map(({ directory, path }) => ({ fd: directory, places: [parentOf(path)] }));
       const opening = isMove && names[0] && this.calls.open(names[0].at, OPEN_DIRECTORY);
       const fd = opening ? await unless(["ENOTDIR", "ELOOP"], opening) : undefined;
-      if (fd !== undefined) needed.push({ fd, places: names.map(placeOf) });
-      await this.lifts.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
+      if (fd !== undefined) needed.push({ fd, places: names.map(locationOf) });
+      await this.modeOverrides.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
     };
-    return call().catch((refusal: unknown) => lifted(refusal).catch(naming(live[0]?.path)));
+    return call().catch((refusal: unknown) => overridden(refusal).catch(naming(live[0]?.path)));
   }
 
   /**
@@ -136,7 +136,7 @@ export class LiveDirectories {
   /** The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told. */
   private async firstMissing(path: FilePath): Promise<FilePath | undefined> {
     for (const at of [path, ...ancestorsOf(path)]) {
-      const found = await this.calls.lookBeneath(this.root, parentOf(at) || ".", baseNameOf(at));
+      const found = await this.calls.statBeneath(this.root, parentOf(at) || ".", baseNameOf(at));
       if (found) return found.stat ? undefined : at;
     }
     return undefined;
@@ -180,5 +180,5 @@ export class LiveDirectories {
 }
 
 /** A control name is `/proc/self/fd/<number>/<name>`. */
-const placeOf = (name: Name): string =>
+const locationOf = (name: Name): string =>
   name instanceof HeldName ? name.path : name.at.replace(/^\/proc\/self\/fd\/\d+/, "");

@@ -2,7 +2,7 @@ import { type Dirent, readdir } from "node:fs";
 import { promisify } from "node:util";
 import { mapInSlices } from "../model/event-loop.js";
 import { spelled } from "../model/spelling.js";
-import { pulse } from "./pulse.js";
+import { stallDetector } from "./stall-detector.js";
 import { type EntryType, type LiveEntry, unless } from "./volume.js";
 
 const readDirectory = promisify(readdir);
@@ -10,11 +10,11 @@ const readDirectory = promisify(readdir);
 /** All entries of the directory at `path`. */
 export async function readEntries(path: string): Promise<LiveEntry[]> {
   // ENOENT: where a file system tells no types, Node looks each name up, and misses one that is not UTF-8.
-  const texts = await unless(["ENOENT"], pulse.watch(readDirectory(path, { withFileTypes: true })));
+  const texts = await unless(["ENOENT"], stallDetector.watch(readDirectory(path, { withFileTypes: true })));
   // A buffer for each name takes several times as long as a string, so it is only for names that are not UTF-8.
   const entries: Dirent<Buffer | string>[] =
     !texts || texts.some(({ name }) => name.includes("\ufffd"))
-      ? await pulse.watch(readDirectory(path, { withFileTypes: true, encoding: "buffer" }))
+      ? await stallDetector.watch(readDirectory(path, { withFileTypes: true, encoding: "buffer" }))
       : texts;
   return await mapInSlices(entries, (entry) => ({ name: spelled(entry.name), type: typeOf(entry) }));
 }

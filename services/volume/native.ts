@@ -10,7 +10,7 @@ import koffi from "koffi";
 import { hasSnapshotsName } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
 import { cString } from "./on-disk.js";
-import { pulse } from "./pulse.js";
+import { stallDetector } from "./stall-detector.js";
 import { codeOf } from "./volume.js";
 
 /**
@@ -120,7 +120,7 @@ export async function beginWriteBack(fd: number): Promise<void> {
 /** As `writeBackSync`, on koffi's pool. */
 export async function writeBack(fd: number): Promise<void> {
   if (hasSyncFileRange) await callInPool(syncFileRange, fd, 0, 0, WRITE_BACK);
-  else await pulse.watch(fdatasync(fd));
+  else await stallDetector.watch(fdatasync(fd));
 }
 
 /** Makes `call` on koffi's pool. `answerOf` gets its result while errno is still that of the call. */
@@ -131,7 +131,7 @@ function inPool<T>(call: typeof syscall, values: unknown[], answerOf: (result: n
       else resolve(answerOf(Number(result)));
     });
   });
-  return pulse.watch(done);
+  return stallDetector.watch(done);
 }
 
 /** As `inPool`. Throws an error with its code if the call returns a negative number. */
@@ -225,16 +225,16 @@ export interface ExtendedStat {
 }
 
 /** Looks at `name` in `directory`, or at the directory itself for "". Undefined when that failed, for any reason. */
-export function statusOf(directory: number, name: string): Promise<ExtendedStat | undefined> {
+export function extendedStatOf(directory: number, name: string): Promise<ExtendedStat | undefined> {
   const found = Buffer.alloc(STATX_BYTES);
-  const statusAfter = (result: number) => (result === 0 ? toStatus(found) : undefined);
+  const statusAfter = (result: number) => (result === 0 ? toExtendedStat(found) : undefined);
   return inPool(statx, [directory, cString(name), STATX_FLAGS, STATX_MASK, found], statusAfter);
 }
 
-/** As `statusOf`, on this thread. */
+/** As `extendedStatOf`, on this thread. */
 export function statusSync(directory: number, name: string): ExtendedStat | undefined {
   const found = Buffer.allocUnsafe(STATX_BYTES);
-  return statx(directory, cString(name), STATX_FLAGS, STATX_MASK, found) === 0 ? toStatus(found) : undefined;
+  return statx(directory, cString(name), STATX_FLAGS, STATX_MASK, found) === 0 ? toExtendedStat(found) : undefined;
 }
 
 /** Fills `found` with the struct statx of `name` in `directory`, on this thread. */
@@ -244,7 +244,7 @@ export function statxSync(directory: number, name: string, found: Uint8Array): "
 }
 
 /** Reads the fields of struct statx. */
-export const toStatus = (found: Buffer): ExtendedStat => ({
+export const toExtendedStat = (found: Buffer): ExtendedStat => ({
   device: `${found.readUInt32LE(136)}:${found.readUInt32LE(140)}`,
   mount: found.readBigUInt64LE(144),
   isFrozen: (found.readUInt32LE(8) & FROZEN) !== 0,

@@ -2,13 +2,13 @@ import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { pastLease } from "./kernel-lease.js";
 import { OPEN_PLAIN } from "./native.js";
+import { retryOnEstale } from "./network-calls.js";
 import { staleIfDropped } from "./stale-names.js";
-import { again } from "./steady.js";
 import { codeOf, type Name, NotPlainError } from "./volume.js";
 
 /** Opens a plain file. Throws NotPlainError for anything else, without following a symlink or waiting for a FIFO (I12). */
 export async function openPlainFd(calls: FileCalls, name: Name, access: number): Promise<number> {
-  return await again(() => openOnce(calls, name, access))(name.at);
+  return await retryOnEstale(() => openOnce(calls, name, access))(name.at);
 }
 
 async function openOnce(calls: FileCalls, name: Name, access: number): Promise<number> {

@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { promisify } from "node:util";
-import type { FileCalls, Filling } from "./calls.js";
+import type { FileCalls, FileFill } from "./calls.js";
 import { throwIfCancelled } from "./cancellation.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBack, OPEN_PLAIN, openBeneath, writeBack } from "./native.js";
 import { atPath, atPaths, onDisk, spelledNames } from "./on-disk.js";
-import { counted, pulse } from "./pulse.js";
+import { stallDetector, tracked } from "./stall-detector.js";
 import { toStat } from "./stat.js";
 import { setTime } from "./times.js";
 import { codeOf, type FileOwner, type Inspected, type Stat, unless } from "./volume.js";
@@ -15,12 +15,13 @@ import { codeOf, type FileOwner, type Inspected, type Stat, unless } from "./vol
 export { copyWithHoles as copyFile } from "./holes.js";
 
 /** Errors that say that nothing is at a name. */
-export const NOTHING = ["ENOENT", "ENOTDIR"];
+export const ABSENT_CODES = ["ENOENT", "ENOTDIR"];
 
-const [readPiece, writePiece] = [promisify(fs.read), promisify(fs.write)];
+const readPiece = promisify(fs.read);
+const writePiece = promisify(fs.write);
 
 const stat = (call: (done: (error: Error | null, stats: fs.BigIntStats) => void) => void): Promise<Stat> =>
-  pulse.watch(
+  stallDetector.watch(
     new Promise((resolve, reject) => call((error, stats) => (error ? reject(error) : resolve(toStat(stats))))),
   );
 
@@ -31,14 +32,14 @@ const INSPECTED_BYTES = 256 * 1024;
 
 /** Each call on a thread of Node's pool. */
 export const pool: FileCalls = {
-  open: counted(atPath(promisify(fs.open))),
+  open: tracked(atPath(promisify(fs.open))),
   openBeneath,
-  close: counted(promisify(fs.close)),
-  read: counted(async (fd, into, position) => (await readPiece(fd, into, 0, into.length, position)).bytesRead),
-  write: counted(async (fd, bytes, position) => (await writePiece(fd, bytes, 0, bytes.length, position)).bytesWritten),
+  close: tracked(promisify(fs.close)),
+  read: tracked(async (fd, into, position) => (await readPiece(fd, into, 0, into.length, position)).bytesRead),
+  write: tracked(async (fd, bytes, position) => (await writePiece(fd, bytes, 0, bytes.length, position)).bytesWritten),
   writeBack,
   fill: (fd, filling) => fill(fd, filling, beginWriteBack),
-  lookBeneath: async (root, path, name) => {
+  statBeneath: async (root, path, name) => {
     const found = await pool.findBeneath(root, path, name);
     if (found) await pool.close(found.directory);
     return found && { stat: found.stat };
@@ -47,7 +48,7 @@ export const pool: FileCalls = {
     const directory = await pool.openBeneath(root, path);
     if (directory === undefined) return undefined;
     try {
-      return { directory, stat: await unless(NOTHING, pool.lstat(`/proc/self/fd/${directory}/${name}`)) };
+      return { directory, stat: await unless(ABSENT_CODES, pool.lstat(`/proc/self/fd/${directory}/${name}`)) };
     } catch (error) {
       await pool.close(directory);
       throw error;
@@ -55,7 +56,7 @@ export const pool: FileCalls = {
   },
   survey: async () => [],
   listAll: async () => [],
-  glance: async () => undefined,
+  statAndRead: async () => undefined,
   examineBeneath: async () => undefined,
   rightsBeneath: async () => undefined,
   isChangeable: async () => false,
@@ -75,17 +76,17 @@ export const pool: FileCalls = {
   },
   fstat: (fd) => stat((done) => fs.fstat(fd, { bigint: true }, done)),
   lstat: (path) => stat((done) => fs.lstat(onDisk(path), { bigint: true }, done)),
-  fchmod: counted(promisify(fs.fchmod)),
-  chmod: counted(atPath(promisify(fs.chmod))),
-  fchown: counted(promisify(fs.fchown)),
+  fchmod: tracked(promisify(fs.fchmod)),
+  chmod: tracked(atPath(promisify(fs.chmod))),
+  fchown: tracked(promisify(fs.fchown)),
   futimens: setTime,
-  utimes: counted(atPath(promisify(fs.utimes))),
-  rename: counted(atPaths(promisify(fs.rename))),
-  link: counted(atPaths(promisify(fs.link))),
-  unlink: counted(atPath(promisify(fs.unlink))),
-  mkdir: counted(async (path, mode) => void (await makeDirectory(onDisk(path), mode))),
-  rmdir: counted(atPath(promisify(fs.rmdir))),
-  readdir: counted(spelledNames),
+  utimes: tracked(atPath(promisify(fs.utimes))),
+  rename: tracked(atPaths(promisify(fs.rename))),
+  link: tracked(atPaths(promisify(fs.link))),
+  unlink: tracked(atPath(promisify(fs.unlink))),
+  mkdir: tracked(async (path, mode) => void (await makeDirectory(onDisk(path), mode))),
+  rmdir: tracked(atPath(promisify(fs.rmdir))),
+  readdir: tracked(spelledNames),
 };
 
 /** `FileCalls.readPiece` for a local volume, whose reads need not get past a cache. */
@@ -105,14 +106,14 @@ export async function readInPool(path: string, sizeBytes: number, position: numb
 /** `FileCalls.fill`, with `afterWrite` in the place of the start of the write-back. */
 export async function fill(
   fd: number,
-  filling: Filling,
+  filling: FileFill,
   afterWrite?: (fd: number) => Promise<void>,
 ): Promise<Inspected> {
   const { bytes, mtimeNs } = filling;
   await writeContent(fd, bytes);
   await afterWrite?.(fd);
   await pool.futimens(fd, mtimeNs);
-  return await giveRights(fd, filling, await pool.inspect(fd, bytes.length));
+  return await setModeAndOwner(fd, filling, await pool.inspect(fd, bytes.length));
 }
 
 /** Writes the content of an empty file. Blocks of zeros become holes. */
@@ -124,12 +125,12 @@ export async function writeContent(fd: number, bytes: Uint8Array): Promise<void>
 }
 
 /** Sets mode and owner where they differ. Most files have both from the start, and on a network volume each call is a trip. */
-export async function giveRights(fd: number, { owner, mode }: Filling, inspected: Inspected): Promise<Inspected> {
+export async function setModeAndOwner(fd: number, { owner, mode }: FileFill, inspected: Inspected): Promise<Inspected> {
   const { stat } = inspected;
   const isGiven = owner !== undefined && (owner.uid !== stat.owner.uid || owner.gid !== stat.owner.gid);
   if (stat.mode === mode && !isGiven) return inspected;
   if (stat.mode !== mode) await pool.fchmod(fd, mode);
-  if (isGiven) await give(fd, owner);
+  if (isGiven) await setOwner(fd, owner);
   return { ...inspected, stat: await pool.fstat(fd) };
 }
 
@@ -146,7 +147,7 @@ export const NOT_GIVEN = ["EPERM", "EINVAL"];
  * Gives away an open file, as far as this process may: only root may give it to another user, and others only to a
  * group that they belong to. Returns whether the group is the one that was wanted.
  */
-export async function give(fd: number, { uid, gid }: FileOwner): Promise<boolean> {
+export async function setOwner(fd: number, { uid, gid }: FileOwner): Promise<boolean> {
   for (const user of [uid, -1])
     try {
       await pool.fchown(fd, user, gid);
@@ -158,8 +159,8 @@ export async function give(fd: number, { uid, gid }: FileOwner): Promise<boolean
 }
 
 // Calls that may take long are always made in the pool.
-export const writev = counted(promisify(fs.writev));
-export const fdatasync = counted(promisify(fs.fdatasync));
-export const fsync = counted(promisify(fs.fsync));
-export const ftruncate = counted(promisify(fs.ftruncate));
-export const statfs = counted(promisify(fs.statfs));
+export const writev = tracked(promisify(fs.writev));
+export const fdatasync = tracked(promisify(fs.fdatasync));
+export const fsync = tracked(promisify(fs.fsync));
+export const ftruncate = tracked(promisify(fs.ftruncate));
+export const statfs = tracked(promisify(fs.statfs));

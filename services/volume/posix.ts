@@ -8,33 +8,32 @@ import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { naming } from "./denied.js";
 import { DirectHandle } from "./direct.js";
-import { dryRun, onceForKindred } from "./dry-run.js";
+import { dryRun, oncePerVerdictKey } from "./dry-run.js";
 import { ownAmong, pastForeign } from "./foreign-names.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
-import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
+import { durabilityFailure, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
-import { Lifts } from "./lifts.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { readEntries } from "./live-entries.js";
+import { ModeOverrides } from "./mode-overrides.js";
 import { CREATE, lacksXattrs, syncFileSystem } from "./native.js";
+import { networkFileCalls, retryOnEstale } from "./network-calls.js";
 import { onDisk } from "./on-disk.js";
 import { openPlainFd } from "./plain-file.js";
-import { copyFile, fsync, NOTHING } from "./pool.js";
+import { ABSENT_CODES, copyFile, fsync } from "./pool.js";
 import { giveRights, setRights } from "./rights.js";
 import { CONTROL, openRoot, type Root } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
 import { isStale, staleIfDropped, withoutStaleNames } from "./stale-names.js";
-import { again, steady } from "./steady.js";
-import { makeLink, readLink } from "./symlinks.js";
+import { makeSymlink, readLink } from "./symlinks.js";
 import { thread, threadVolumes } from "./thread.js";
 import { setTimeAt } from "./times.js";
 import {
   type Direction,
   type DryRunOptions,
   type Examined,
-  type Glance,
   type Handle,
   ignoreNotPlain,
   type LiveEntry,
@@ -43,6 +42,7 @@ import {
   type NewLink,
   type Space,
   type Stat,
+  type StatAndBytes,
   type Surveyed,
   unless,
   type Volume,
@@ -59,7 +59,7 @@ const namingLive = (name: Name) => naming((name as Partial<LiveName>).path);
 /** A volume on a directory tree of the real file system. */
 export class PosixVolume implements Volume {
   private readonly directories: LiveDirectories;
-  private readonly lifts: Lifts;
+  private readonly modeOverrides: ModeOverrides;
   assignsXattrs = false;
 
   private constructor(
@@ -76,10 +76,10 @@ export class PosixVolume implements Volume {
     /** Undefined on a local volume, where every look finds what is there. */
     private readonly caches: Caches | undefined,
   ) {
-    this.lifts = new Lifts(caches ? withoutStaleNames(this) : this, (place) =>
-      place.startsWith("/") ? calls.open(this.control(place).at, OPEN_DIRECTORY) : this.directories.open(place),
+    this.modeOverrides = new ModeOverrides(caches ? withoutStaleNames(this) : this, (path) =>
+      path.startsWith("/") ? calls.open(this.control(path).at, OPEN_DIRECTORY) : this.directories.open(path),
     );
-    this.directories = new LiveDirectories(calls, root, this.lifts, caches && controlDirectory);
+    this.directories = new LiveDirectories(calls, root, this.modeOverrides, caches && controlDirectory);
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
@@ -95,7 +95,7 @@ export class PosixVolume implements Volume {
     const { kind, why } = judge(setting, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const plain = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
+    const plain = kind === "local" ? thread : isOnCephFs(root) ? cephCalls : networkFileCalls;
     const caches = kind === "local" ? undefined : new Caches(type, plain === cephCalls);
     const calls = caches?.pastMissing(plain, control) ?? plain;
     const volume = new PosixVolume(calls, root, control, synced, kind, why, bootId, onDurabilityError, caches);
@@ -106,7 +106,7 @@ export class PosixVolume implements Volume {
   }
 
   control(name: string): Name {
-    return { at: `/proc/self/fd/${this.controlDirectory}/${name}`, place: name };
+    return { at: `/proc/self/fd/${this.controlDirectory}/${name}`, controlPath: name };
   }
 
   locate(path: FilePath): Promise<HeldName> {
@@ -136,7 +136,7 @@ export class PosixVolume implements Volume {
 
   async peek(path: FilePath): Promise<Stat | undefined> {
     const parent = parentOf(path);
-    const found = parent === "" ? undefined : await this.calls.lookBeneath(this.root, parent, baseNameOf(path));
+    const found = parent === "" ? undefined : await this.calls.statBeneath(this.root, parent, baseNameOf(path));
     if (found) return found.stat;
     await using live = await this.locate(path);
     return await this.stat(live);
@@ -150,8 +150,8 @@ export class PosixVolume implements Volume {
     return this.calls.listAll(this.controlDirectory, names);
   }
 
-  glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {
-    return this.calls.glance(this.root, path, bytesMax);
+  statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined> {
+    return this.calls.statAndRead(this.root, path, bytesMax);
   }
 
   async examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined> {
@@ -178,7 +178,7 @@ export class PosixVolume implements Volume {
 
   async dryRun(path: FilePath, direction: Direction, { verdicts, ...how }: DryRunOptions = {}): Promise<void> {
     if (verdicts && this.caches)
-      return await onceForKindred(verdicts, this.root, path, direction, () => this.dryRun(path, direction, how));
+      return await oncePerVerdictKey(verdicts, this.root, path, direction, () => this.dryRun(path, direction, how));
     if (await this.calls.isChangeable(this.root, path, this.controlDirectory, direction)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
@@ -275,7 +275,7 @@ export class PosixVolume implements Volume {
   }
 
   makeLink(name: Name, target: Uint8Array, attributes: NewLink): Promise<Stat> {
-    return makeLink(name.at, target, attributes);
+    return makeSymlink(name.at, target, attributes);
   }
 
   readLink(name: Name): Promise<Uint8Array | undefined> {
@@ -294,7 +294,7 @@ export class PosixVolume implements Volume {
 
   async stat(name: Name, isSibling?: boolean): Promise<Stat | undefined> {
     await this.caches?.beforeStat(name.at, isSibling);
-    return await unless(NOTHING, this.calls.lstat(name.at)).catch(namingLive(name));
+    return await unless(ABSENT_CODES, this.calls.lstat(name.at)).catch(namingLive(name));
   }
 
   async statOpen(_live: LiveName, file: Handle): Promise<Stat | undefined> {
@@ -314,7 +314,7 @@ export class PosixVolume implements Volume {
 
   async syncDirectory(name: Name): Promise<void> {
     const sync = (at: string): Promise<void> => this.syncDirectoryOnce(at);
-    await (this.caches ? again(sync) : sync)(name.at);
+    await (this.caches ? retryOnEstale(sync) : sync)(name.at);
   }
 
   private async syncDirectoryOnce(at: string): Promise<void> {
@@ -324,7 +324,7 @@ export class PosixVolume implements Volume {
     } catch (cause) {
       // A directory that another host has removed has no names to lose.
       const error = this.caches ? staleIfDropped(cause) : undefined;
-      throw isStale(error) ? error : failed(this.onDurabilityError, cause);
+      throw isStale(error) ? error : durabilityFailure(this.onDurabilityError, cause);
     } finally {
       await release(this.calls, fd);
     }
@@ -363,24 +363,24 @@ export class PosixVolume implements Volume {
 
   async giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void> {
     const fd = await this.directories.open(directory);
-    const giving = this.lifts.between(fd, () => giveRights(fd, mode, rights));
+    const giving = this.modeOverrides.between(fd, () => giveRights(fd, mode, rights));
     await giving.catch(naming(directory)).finally(() => release(this.calls, fd));
   }
 
   lowerModes(): Promise<void> {
-    return this.lifts.tend();
+    return this.modeOverrides.restoreModes();
   }
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
     const fd = await this.directories.open(directory);
-    await again(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs).finally(() => release(this.calls, fd));
+    await retryOnEstale(setTimeAt)(`/proc/self/fd/${fd}/.`, mtimeNs).finally(() => release(this.calls, fd));
   }
 
   async syncAll(): Promise<void> {
     try {
       await syncFileSystem(this.synced);
     } catch (error) {
-      throw failed(this.onDurabilityError, error);
+      throw durabilityFailure(this.onDurabilityError, error);
     }
   }
 
@@ -390,7 +390,7 @@ export class PosixVolume implements Volume {
 
   async close(): Promise<void> {
     // The next replica removes what stays.
-    await this.lifts.endOwn().catch(() => undefined);
+    await this.modeOverrides.endOwn().catch(() => undefined);
     await release(this.calls, this.synced);
     await release(this.calls, this.controlDirectory);
     await release(this.calls, this.root);

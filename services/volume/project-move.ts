@@ -7,12 +7,12 @@ import { constants, readFileSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { readEntries } from "./live-entries.js";
 import { callInPool, libc, OPEN_PLAIN } from "./native.js";
+import { networkFileCalls } from "./network-calls.js";
 import { pool, statfs } from "./pool.js";
-import { pulse } from "./pulse.js";
 import { projectOf, setProject } from "./rename-boundary.js";
-import { steady } from "./steady.js";
-import { makeLink, readLink } from "./symlinks.js";
-import type { Comeback, Stat } from "./volume.js";
+import { stallDetector } from "./stall-detector.js";
+import { makeSymlink, readLink } from "./symlinks.js";
+import type { RestoredEntry, Stat } from "./volume.js";
 import { xattrsAt } from "./xattrs.js";
 
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
@@ -31,7 +31,7 @@ export function maySetProjects(): boolean {
 }
 
 /** Throws EDQUOT unless the project of an open directory has room. For such a directory, statfs shows the quota. */
-export async function assertQuota(directory: number, { sizeBytes, quotas }: Comeback): Promise<void> {
+export async function assertQuota(directory: number, { sizeBytes, quotas }: RestoredEntry): Promise<void> {
   const at = `/proc/self/fd/${directory}/.`;
   const { id } = await projectOf(at);
   const { bavail, bsize } = await statfs(at);
@@ -44,14 +44,14 @@ export async function assertQuota(directory: number, { sizeBytes, quotas }: Come
 export async function moveToProject(staged: string, directory: number): Promise<boolean> {
   const { id, isInherited } = await projectOf(`/proc/self/fd/${directory}/.`);
   if (!isInherited || !maySetProjects()) return false;
-  const stat = await steady.lstat(staged);
+  const stat = await networkFileCalls.lstat(staged);
   await (stat.type === "symlink" ? remakeLink(staged, stat, id) : assign(staged, id, true));
   return true;
 }
 
 /** The top comes last, so that the next attempt after a kill is refused again, and does the rest. */
 async function assign(at: string, id: number, handsOn: boolean): Promise<void> {
-  const { type, mode, specialBits = 0 } = await steady.lstat(at);
+  const { type, mode, specialBits = 0 } = await networkFileCalls.lstat(at);
   if (type !== "file" && type !== "directory") return;
   const isShut = type === "file" && !(mode & OWNER_READS);
   if (isShut) await pool.chmod(at, mode | specialBits | OWNER_READS);
@@ -75,13 +75,13 @@ async function remakeLink(staged: string, stat: Stat, id: number): Promise<void>
   const [, control, incarnation] = /^(\/proc\/self\/fd\/\d+)\/(?:.*?([0-9A-Z]{26}))?/.exec(staged) ?? [];
   // After a kill, the sweep removes this name with the others of that incarnation.
   const scratch = `${control}/fenced/${incarnation}.${randomUUID()}`;
-  await pulse.watch(mkdir(scratch, 0o700));
+  await stallDetector.watch(mkdir(scratch, 0o700));
   try {
     await assign(scratch, id, true);
-    await makeLink(`${scratch}/link`, target, { ...stat, ...(await xattrsAt(staged)).extended });
+    await makeSymlink(`${scratch}/link`, target, { ...stat, ...(await xattrsAt(staged)).extended });
     await assign(scratch, id, false);
     await callInPool(renameat2, AT_FDCWD, staged, AT_FDCWD, `${scratch}/link`, RENAME_EXCHANGE);
   } finally {
-    await pulse.watch(rm(scratch, { recursive: true, force: true }));
+    await stallDetector.watch(rm(scratch, { recursive: true, force: true }));
   }
 }

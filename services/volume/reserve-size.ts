@@ -1,5 +1,5 @@
 /** What the reserve of a volume consists of. docs/internals/compaction.md explains the sizes. */
-import type { Room } from "./volume.js";
+import type { Capacity } from "./volume.js";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -12,7 +12,7 @@ const STEP_BYTES_MAX = 2.25 * GIB;
 /** A volume that is filling up keeps this much for a step, even if its history needs less so far. */
 const STEP_BYTES_USUAL = 8 * MIB;
 /** With more than this, and more than four steps, a volume is far from full. */
-const ROOMY = { freeBytes: GIB, inodesFree: 20_000 };
+const AMPLE = { freeBytes: GIB, inodesFree: 20_000 };
 
 /** A file of the reserve, or with 0 bytes a directory. */
 export interface Slot {
@@ -26,18 +26,19 @@ const slots = (kind: string, count: number, sizeBytes: number): Slot[] =>
 const within = (least: number, value: number, most: number): number => Math.max(least, Math.min(value, most));
 
 /** The most that one step of compaction may write: a sixteenth of the volume, and a little more of a tiny one. */
-export const stepBytesOf = ({ sizeBytes }: Room): number =>
+export const stepBytesOf = ({ sizeBytes }: Capacity): number =>
   Math.floor(within(MIB, Math.max(sizeBytes / 16, Math.min(sizeBytes / 12, STEP_BYTES_USUAL)), STEP_BYTES_MAX));
 
 /** The size of the file for the largest step; 0 while the volume is far from full. */
-export function largeBytesOf(room: Room, neededBytes: number): number {
-  const stepBytes = stepBytesOf(room);
-  const isRoomy = room.freeBytes > Math.max(ROOMY.freeBytes, 4 * stepBytes) && room.inodesFree > ROOMY.inodesFree;
-  return isRoomy ? 0 : Math.min(stepBytes, Math.max(STEP_BYTES_USUAL, neededBytes));
+export function largeBytesOf(capacity: Capacity, neededBytes: number): number {
+  const stepBytes = stepBytesOf(capacity);
+  const isAmple =
+    capacity.freeBytes > Math.max(AMPLE.freeBytes, 4 * stepBytes) && capacity.inodesFree > AMPLE.inodesFree;
+  return isAmple ? 0 : Math.min(stepBytes, Math.max(STEP_BYTES_USUAL, neededBytes));
 }
 
 /** The slots in the order in which they are filled: first what a compaction needs to free more. */
-export function slotsOf({ inodes }: Room, largeBytes: number): Slot[] {
+export function slotsOf({ inodes }: Capacity, largeBytes: number): Slot[] {
   const count = within(24, Math.min(inodes / 32, largeBytes / 4 / SMALL_BYTES), 256);
   return [
     ...slots("small", count, SMALL_BYTES),

@@ -1,15 +1,15 @@
 import { VolumeFullError } from "../errors/index.js";
 import { Emitter } from "../model/emitter.js";
 import { SingleFlight } from "../model/serial.js";
+import { ReserveCalls } from "./reserve-calls.js";
 import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
+import { afterReserveUse, mayUseReserve, withoutReserve } from "./reserve-use.js";
 import { Spares } from "./spares.js";
-import { Spender } from "./spender.js";
-import { afterSpending, isSpending, withoutReserve } from "./spending.js";
 import { threadVolumes } from "./thread.js";
 import { joinRoots } from "./two-roots.js";
-import type { Room, Space, Volume } from "./volume.js";
+import type { Capacity, Space, Volume } from "./volume.js";
 
-const PRESSED = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
+const NEARLY_FULL = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
 
 /** The reserve in one root. */
 interface Part {
@@ -23,7 +23,7 @@ interface Part {
  * Room that is kept for emptying a full volume (I20). A history root has spares of its own.
  *
  *     whole      every change may begin
- *     spending   marked work (spending.ts) has taken some of it: other changes are refused, or they would take its room
+ *     spending   marked work (reserve-use.ts) has taken some of it: other changes are refused, or they would take its room
  *     short      that work has ended: each change first lets the reserve take what is free
  */
 export class Reserve {
@@ -36,7 +36,7 @@ export class Reserve {
   /** Asks what the largest step would write at present. */
   readonly neededBytes = new Emitter<[], number>();
   private readonly parts: Part[] = [];
-  private readonly spenders = new Set<object>();
+  private readonly callsByRoot = new Set<object>();
   /** Whether a spare may be missing. */
   isShort = false;
   private readonly filling = new SingleFlight();
@@ -64,10 +64,10 @@ export class Reserve {
     // There a reserve would let a change begin that can then be neither committed nor stopped.
     const useless = new Set<Volume>();
     for (const root of real.roots ? [real.roots.tree, real.roots.history] : [real])
-      if (reserveBytes === undefined && (await root.space?.().room())?.renamesNeedRoom) useless.add(root);
+      if (reserveBytes === undefined && (await root.space?.().capacity())?.renamesNeedSpace) useless.add(root);
     const reserve = new Reserve(real, reserveBytes, useless);
     for (const { space, hasPacks } of reserve.parts) {
-      const stepBytes = reserveBytes ?? stepBytesOf(await space.room());
+      const stepBytes = reserveBytes ?? stepBytesOf(await space.capacity());
       if (hasPacks) reserve.stepBytes = stepBytes;
       else reserve.journalStepBytes = stepBytes;
     }
@@ -76,45 +76,45 @@ export class Reserve {
 
   /** The free space for packs, outside the reserve. */
   async freeBytes(): Promise<number> {
-    return (await this.parts.find(({ hasPacks }) => hasPacks)?.space.room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    return (await this.parts.find(({ hasPacks }) => hasPacks)?.space.capacity())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
   /** The free space of the root that has less. */
   async leastFreeBytes(): Promise<number> {
-    return Math.min(...(await this.rooms()).map(({ freeBytes }) => freeBytes));
+    return Math.min(...(await this.capacities()).map(({ freeBytes }) => freeBytes));
   }
 
-  private rooms(): Promise<Room[]> {
-    return Promise.all(this.parts.map(({ space }) => space.room()));
+  private capacities(): Promise<Capacity[]> {
+    return Promise.all(this.parts.map(({ space }) => space.capacity()));
   }
 
   /** Tells how much more the reserve will take once the volume is nearly full, and has a pack of `packBytes`. */
   async growth(): Promise<(packBytes: number) => number> {
     const part = this.parts.find(({ hasPacks }) => hasPacks);
     if (!part) return () => 0;
-    const room = { ...(await part.space.room()), freeBytes: 0 };
+    const capacity = { ...(await part.space.capacity()), freeBytes: 0 };
     const heldBytes = await part.spares.heldBytes();
     const needed = this.neededBytes.emit();
     return (packBytes) => {
-      const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, Math.max(packBytes, ...needed)));
+      const slots = slotsOf(capacity, this.setBytes ?? largeBytesOf(capacity, Math.max(packBytes, ...needed)));
       return Math.max(0, slots.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) - heldBytes);
     };
   }
 
   /** Whether the volume is full, or nearly so. */
-  async isPressed(): Promise<boolean> {
-    return (await this.rooms()).some(
-      (room) =>
+  async isNearlyFull(): Promise<boolean> {
+    return (await this.capacities()).some(
+      (capacity) =>
         this.isShort ||
-        room.freeBytes < Math.min(this.stepBytes, this.journalStepBytes, PRESSED.freeBytes) ||
-        room.inodesFree < PRESSED.inodesFree,
+        capacity.freeBytes < Math.min(this.stepBytes, this.journalStepBytes, NEARLY_FULL.freeBytes) ||
+        capacity.inodesFree < NEARLY_FULL.inodesFree,
     );
   }
 
   /** Takes what the reserve lacks, as far as there is room. Throws other errors of the volume. */
   fill(): Promise<void> {
     // It would take back what was released for the work under way.
-    return this.spenders.size > 0 ? Promise.resolve() : this.fillOnce();
+    return this.callsByRoot.size > 0 ? Promise.resolve() : this.fillOnce();
   }
 
   private fillOnce(): Promise<void> {
@@ -124,10 +124,10 @@ export class Reserve {
   private async fillNow(): Promise<void> {
     let isShort = false;
     for (const { space, spares, hasPacks } of this.parts) {
-      const room = await space.room();
-      if (hasPacks) this.stepBytes = this.setBytes ?? stepBytesOf(room);
-      const largeBytes = this.setBytes ?? largeBytesOf(room, Math.max(0, ...this.neededBytes.emit()));
-      const slots = slotsOf(room, largeBytes).filter(({ name }) => hasPacks || !name.startsWith("large."));
+      const capacity = await space.capacity();
+      if (hasPacks) this.stepBytes = this.setBytes ?? stepBytesOf(capacity);
+      const largeBytes = this.setBytes ?? largeBytesOf(capacity, Math.max(0, ...this.neededBytes.emit()));
+      const slots = slotsOf(capacity, largeBytes).filter(({ name }) => hasPacks || !name.startsWith("large."));
       if (!(await spares.fill(slots))) isShort = true;
     }
     this.isShort = isShort;
@@ -140,7 +140,7 @@ export class Reserve {
 
   /** What a change that frees nothing has to wait for; undefined for nothing. Rejects while the reserve is in use. */
   admission(): Promise<void> | undefined {
-    if (this.spenders.size > 0)
+    if (this.callsByRoot.size > 0)
       return Promise.reject(
         new VolumeFullError(undefined, "The volume is full, and space is being freed.", {}, "try again"),
       );
@@ -149,12 +149,12 @@ export class Reserve {
 
   private onSpend(): void {
     this.isShort = true;
-    const spending = afterSpending(this.refill);
-    if (spending) this.spenders.add(spending);
+    const reserveUse = afterReserveUse(this.refill);
+    if (reserveUse) this.callsByRoot.add(reserveUse);
   }
 
-  private readonly refill = async (spending: object): Promise<void> => {
-    this.spenders.delete(spending);
+  private readonly refill = async (reserveUse: object): Promise<void> => {
+    this.callsByRoot.delete(reserveUse);
     // A fill that is under way may have passed what was taken. The replica's own loop reports errors.
     await this.filling.underWay?.catch(() => undefined);
     await this.fill().catch(() => undefined);
@@ -163,20 +163,22 @@ export class Reserve {
   /** The reserve has the first claim on what marked work frees, before another program takes it. */
   private readonly reclaim = async (): Promise<void> => {
     if (!this.isShort) return;
-    afterSpending(this.refill);
+    afterReserveUse(this.refill);
     await this.fillOnce().catch(() => undefined);
   };
 
   private behind(real: Volume, spares: Spares): Volume {
-    const spender = new Spender(real, spares, () => this.onSpend(), this.reclaim);
+    const reserveCalls = new ReserveCalls(real, spares, () => this.onSpend(), this.reclaim);
     const calls: Partial<Volume> = {
-      create: (name, mode) => (isSpending() ? spender : real).create(name, mode),
-      createWith: (name, content, sync) => (isSpending() ? spender : real).createWith(name, content, sync),
-      openWrite: (name) => (isSpending() ? spender : real).openWrite(name),
-      makeDirectory: (name, mode) => (isSpending() ? spender : real).makeDirectory(name, mode),
-      rename: (from, to) => (isSpending() ? spender.withRoom(to, () => real.rename(from, to)) : real.rename(from, to)),
-      link: (from, to) => (isSpending() ? spender.withRoom(to, () => real.link(from, to)) : real.link(from, to)),
-      unlink: (name) => (isSpending() ? real.unlink(name).then(this.reclaim) : real.unlink(name)),
+      create: (name, mode) => (mayUseReserve() ? reserveCalls : real).create(name, mode),
+      createWith: (name, content, sync) => (mayUseReserve() ? reserveCalls : real).createWith(name, content, sync),
+      openWrite: (name) => (mayUseReserve() ? reserveCalls : real).openWrite(name),
+      makeDirectory: (name, mode) => (mayUseReserve() ? reserveCalls : real).makeDirectory(name, mode),
+      rename: (from, to) =>
+        mayUseReserve() ? reserveCalls.withSpace(to, () => real.rename(from, to)) : real.rename(from, to),
+      link: (from, to) =>
+        mayUseReserve() ? reserveCalls.withSpace(to, () => real.link(from, to)) : real.link(from, to),
+      unlink: (name) => (mayUseReserve() ? real.unlink(name).then(this.reclaim) : real.unlink(name)),
     };
     const volume = Object.assign(Object.create(real) as Volume, calls);
     const onThread = threadVolumes.get(real);

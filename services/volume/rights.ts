@@ -8,10 +8,10 @@ import { hasDirectoryRights, sameDirectoryRights, sameOwner } from "../model/fil
 import { withoutGroup } from "../model/lost-group.js";
 import { hasAnyXattr, hasXattr, isLabel, isSystemXattr } from "../model/xattrs.js";
 import { keepsSetgid } from "./capabilities.js";
-import { trueMode } from "./lifted-mode.js";
 import { removeXattr, setXattr } from "./native.js";
-import { give, pool } from "./pool.js";
-import { pulse } from "./pulse.js";
+import { trueMode } from "./overridden-mode.js";
+import { pool, setOwner } from "./pool.js";
+import { stallDetector } from "./stall-detector.js";
 import { unless } from "./volume.js";
 import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, writeXattrs } from "./xattr-writes.js";
 import { DEFAULT_ACL_XATTR, type FoundXattrs, xattrsAt } from "./xattrs.js";
@@ -38,7 +38,7 @@ export async function readRights(path: string): Promise<DirectoryRights> {
   const at = `${path}/`;
   // A directory that the service may write and not read still takes new files.
   const reading = unless(["EACCES", "ERANGE"], xattrsAt(at)).then((found) => found ?? xattrsAt(at, false));
-  const [stats, found] = await allOf([pulse.watch(statOf(at)), reading]);
+  const [stats, found] = await allOf([stallDetector.watch(statOf(at)), reading]);
   return toRights(stats, found);
 }
 
@@ -53,7 +53,7 @@ export async function setRights(path: string, mode: number, rights: DirectoryRig
   try {
     // Before it gets its owner, because only the owner or root may set them.
     const refused = await writeXattrs(fd, earlyWritesOf(rights));
-    const setgid = (await give(fd, rights.owner)) && rights.setgid;
+    const setgid = (await setOwner(fd, rights.owner)) && rights.setgid;
     const special = (rights.sticky ? S_ISVTX : 0) | (setgid ? S_ISGID : 0);
     await pool.fchmod(fd, modeAfter(mode, rights.acl, refused) | special);
     refused.push(...(await writeXattrs(fd, lateWritesOf(rights))));
@@ -68,7 +68,7 @@ export async function setRights(path: string, mode: number, rights: DirectoryRig
 export async function giveRights(held: number, mode: number, rights: DirectoryRights): Promise<void> {
   const path = `/proc/self/fd/${held}`;
   const special = (rights.sticky ? S_ISVTX : 0) | (rights.setgid ? S_ISGID : 0);
-  const found = await pulse.watch(statOf(path));
+  const found = await stallDetector.watch(statOf(path));
   if (rights.setgid && found.gid === rights.owner.gid && !keepsSetgid(found))
     throw Object.assign(new Error("EPERM: a new mode would cost the directory its setgid bit"), { code: "EPERM" });
   const now = await readRights(path);
@@ -84,7 +84,7 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
   const fd = await pool.open(path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
     const { gid } = rights.owner;
-    const hasGroup = before.owner.gid === gid || (await give(fd, { uid: -1, gid }));
+    const hasGroup = before.owner.gid === gid || (await setOwner(fd, { uid: -1, gid }));
     const allowed = hasGroup ? { ...rights, mode } : withoutGroup({ ...rights, mode });
     const had = Object.fromEntries(earlyWritesOf(before));
     const wanted = earlyWritesOf({ ...allowed, systemXattrs: rights.systemXattrs ?? before.systemXattrs });
@@ -96,7 +96,7 @@ export async function giveRights(held: number, mode: number, rights: DirectoryRi
       fd,
       wanted.filter(([name, value]) => !hasXattr(had, name, value)),
     );
-    const isGiven = sameOwner(before.owner, rights.owner) || (await give(fd, rights.owner));
+    const isGiven = sameOwner(before.owner, rights.owner) || (await setOwner(fd, rights.owner));
     await pool.fchmod(fd, modeAfter(allowed.mode, allowed.acl, refused) | (isGiven ? special : special & ~S_ISGID));
     await writeXattrs(fd, late);
   } finally {

@@ -20,7 +20,7 @@ export class Slots {
     return offset;
   }
 
-  release(place: number | Uint8Array): void {
-    if (typeof place === "number") this.free.push(place);
+  release(slot: number | Uint8Array): void {
+    if (typeof slot === "number") this.free.push(slot);
   }
 }

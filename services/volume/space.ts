@@ -4,9 +4,9 @@ import { constants } from "node:fs";
 import { lstat, open } from "node:fs/promises";
 import { callInPool, libc } from "./native.js";
 import { statfs } from "./pool.js";
-import { pulse } from "./pulse.js";
+import { stallDetector } from "./stall-detector.js";
 import { volumeUser } from "./user.js";
-import { type Name, type Room, type Space, unless } from "./volume.js";
+import { type Capacity, type Name, type Space, unless } from "./volume.js";
 
 const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
@@ -30,7 +30,7 @@ export class PosixSpace implements Space {
   /** `directory` is open for reading. */
   constructor(private readonly directory: number) {}
 
-  async room(): Promise<Room> {
+  async capacity(): Promise<Capacity> {
     const { type, bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
     // A file system that makes inodes as it needs them reports none.
     const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
@@ -39,10 +39,10 @@ export class PosixSpace implements Space {
     const whole = { sizeBytes, freeBytes, inodes, inodesFree };
     // statfs shows the quota of a project, but not that of a user or group.
     const all = [whole, ...(await this.quota(0, volumeUser().uid)), ...(await this.quota(1, volumeUser().gid))];
-    const least = (key: Exclude<keyof Room, "renamesNeedRoom">): number =>
+    const least = (key: Exclude<keyof Capacity, "renamesNeedSpace">): number =>
       Math.max(0, Math.min(...all.map((each) => each[key])));
     return {
-      renamesNeedRoom: type === BTRFS,
+      renamesNeedSpace: type === BTRFS,
       sizeBytes: least("sizeBytes"),
       freeBytes: least("freeBytes"),
       inodes: least("inodes"),
@@ -51,32 +51,33 @@ export class PosixSpace implements Space {
   }
 
   /** Reads struct if_dqblk (quotactl_fd(2), Linux 5.14). Nothing where quotas are off or cannot be read. */
-  private async quota(type: number, id = 0): Promise<Room[]> {
+  private async quota(type: number, id = 0): Promise<Capacity[]> {
     const found = Buffer.alloc(QUOTA_BYTES);
     const asked = callInPool(quotactl, QUOTACTL_FD, this.directory, GET_QUOTA + type, id, found);
     if ((await asked.catch(() => undefined)) === undefined) return [];
     const field = (at: number): number => Number(found.readBigUInt64LE(8 * at));
     const limit = (at: number): number => Math.min(field(at) || Infinity, field(at + 1) || Infinity);
-    const [sizeBytes, inodes] = [1024 * limit(0), limit(3)];
+    const sizeBytes = 1024 * limit(0);
+    const inodes = limit(3);
     return [{ sizeBytes, freeBytes: sizeBytes - field(2), inodes, inodesFree: inodes - field(5) }];
   }
 
   async heldBytes(name: Name): Promise<number | undefined> {
-    const stats = await unless(["ENOENT"], pulse.watch(lstat(name.at)));
+    const stats = await unless(["ENOENT"], stallDetector.watch(lstat(name.at)));
     return stats && stats.blocks * BLOCK_BYTES;
   }
 
   async allocate(name: Name, sizeBytes: number): Promise<void> {
-    await using file = await pulse.watch(open(name.at, OPEN, 0o600));
+    await using file = await stallDetector.watch(open(name.at, OPEN, 0o600));
     await callInPool(fallocate, file.fd, FALLOC_FL_KEEP_SIZE, 0, sizeBytes);
   }
 
   async occupy(name: Name, sizeBytes: number): Promise<void> {
-    await using file = await pulse.watch(open(name.at, OPEN, 0o600));
+    await using file = await stallDetector.watch(open(name.at, OPEN, 0o600));
     // Random, because a file system may compress or share other bytes.
-    for (let at = (await pulse.watch(file.stat())).size; at < sizeBytes; at += WRITTEN_BYTES) {
+    for (let at = (await stallDetector.watch(file.stat())).size; at < sizeBytes; at += WRITTEN_BYTES) {
       const bytes = randomBytes(Math.min(WRITTEN_BYTES, sizeBytes - at));
-      await pulse.watch(file.write(bytes, 0, bytes.length, at));
+      await stallDetector.watch(file.write(bytes, 0, bytes.length, at));
     }
   }
 

@@ -1,6 +1,6 @@
 import { allOf } from "../model/each.js";
 import { MEDIUM_BYTES, type Slot } from "./reserve-size.js";
-import { isFull } from "./spending.js";
+import { isFull } from "./reserve-use.js";
 import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
 const RESERVE = "reserve";
@@ -38,7 +38,7 @@ export class Spares {
 
   /** Makes what is missing of `slots`, as far as there is room. True when nothing is missing. */
   async fill(slots: readonly Slot[]): Promise<boolean> {
-    if (!(await this.look()) && !(await fits(this.makeDirectory(RESERVE)))) return false;
+    if (!(await this.refresh()) && !(await fits(this.makeDirectory(RESERVE)))) return false;
     const lacking = new Set<number>();
     for (const slot of slots)
       if (!lacking.has(slot.sizeBytes) && !(await this.fillSlot(slot))) lacking.add(slot.sizeBytes);
@@ -67,13 +67,13 @@ export class Spares {
 
   /** Gives an empty directory the name `target`. False when there is none. Throws EEXIST as mkdir does. */
   async takeDirectory(target: Name): Promise<boolean> {
-    await this.look();
+    await this.refresh();
     return await this.take([...this.held.keys()].filter(isDirectory), target);
   }
 
   /** Gives the name `target` to the smallest file that holds `sizeBytes`. False when there is none. Throws EEXIST. */
   async takeFile(target: Name, sizeBytes: number, how?: "replace"): Promise<boolean> {
-    await this.look();
+    await this.refresh();
     const fitting = this.filesFor(target).filter(
       (name) => !name.endsWith(WRITTEN) && (this.held.get(name) ?? 0) >= sizeBytes,
     );
@@ -106,7 +106,7 @@ export class Spares {
    * would help. Small files are not given up for a large write, because every step needs some.
    */
   async toRelease(target: Name, sizeBytes: number): Promise<(() => Promise<unknown>) | undefined> {
-    await this.look();
+    await this.refresh();
     const files = this.filesFor(target);
     const holding = (leastBytes: number) => files.filter((name) => (this.held.get(name) ?? 0) >= leastBytes);
     const others = sizeBytes > MEDIUM_BYTES ? holding(MEDIUM_BYTES) : files.slice(0, files.length / 2);
@@ -121,7 +121,7 @@ export class Spares {
   }
 
   async heldBytes(): Promise<number> {
-    await this.look();
+    await this.refresh();
     return [...this.held].reduce((sum, [name, sizeBytes]) => sum + (isDirectory(name) ? 0 : sizeBytes), 0);
   }
 
@@ -139,7 +139,7 @@ export class Spares {
   }
 
   /** Learns what other replicas have taken or made. False when the directory is missing. */
-  private async look(): Promise<boolean> {
+  private async refresh(): Promise<boolean> {
     const names = await this.volume.list(this.volume.control(RESERVE));
     const there = new Set(names?.filter((name) => /^[a-z]+\.\d+(\.written)?$/.test(name)));
     for (const name of this.held.keys()) if (!there.has(name)) this.held.delete(name);

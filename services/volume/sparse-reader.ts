@@ -3,8 +3,8 @@ import fs from "node:fs";
 import { promisify } from "node:util";
 import { yieldIfDue } from "../model/event-loop.js";
 import { PosixHandle } from "./handle.js";
-import { counted } from "./pulse.js";
 import { nextData, nextHole } from "./scan/untouched.js";
+import { tracked } from "./stall-detector.js";
 import { codeOf, type Handle, type Volume } from "./volume.js";
 
 /** The digest of a content covers its holes, and SHA-256 takes many minutes for this much. */
@@ -14,7 +14,7 @@ const SPARSE_DATA_SHARE = 1e-4;
 /** Only a read that ends with so many zeros is followed by a search for data, so dense files cost no call. */
 const ZEROS = Buffer.alloc(4096);
 
-const fstat = counted(promisify(fs.fstat));
+const fstat = tracked(promisify(fs.fstat));
 
 /** Whether a file is huge and has next to no data, as `/var/log/lastlog` may. */
 export async function isNearlyAllHoles(file: Handle, sizeBytes: number): Promise<boolean> {

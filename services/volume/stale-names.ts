@@ -16,8 +16,8 @@ import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } fr
  */
 const PAUSES_MS = [0, 5, 10, 20, 40, 80, 160, ...Array<number>(9).fill(320)].flatMap((ms) => [ms, 0, 0, 0]);
 
-/** The calls of a volume that change nothing, and that steady.ts does not repeat whole. */
-const LOOKS = ["examine", "extended", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
+/** The calls of a volume that change nothing, and that network-calls.ts does not repeat whole. */
+const READ_ONLY_CALLS = ["examine", "extended", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
 
 /** Repeats lie within each other, and must not multiply. */
 const givenUp = new WeakSet<Error>();
@@ -85,7 +85,7 @@ export function withoutStaleNames<Real extends Volume>(real: Real): Real {
     if (typeof path === "string") await real.refresh(path);
     return true;
   };
-  const looks = LOOKS.map((call) => [
+  const readOnlyCalls = READ_ONLY_CALLS.map((call) => [
     call,
     (path: FilePath | Name, ...rest: unknown[]) =>
       untilFresh(
@@ -93,7 +93,7 @@ export function withoutStaleNames<Real extends Volume>(real: Real): Real {
         () => refresh(path),
       ),
   ]);
-  return Object.assign(wrapped, guarded, Object.fromEntries(looks));
+  return Object.assign(wrapped, guarded, Object.fromEntries(readOnlyCalls));
 }
 
 function guard(volume: Volume, name: Name, real: Handle): Handle {

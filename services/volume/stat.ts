@@ -1,5 +1,5 @@
 import fs from "node:fs";
-import { trueMode } from "./lifted-mode.js";
+import { trueMode } from "./overridden-mode.js";
 import type { EntryType, Inspected, Stat } from "./volume.js";
 
 /** A `Stat` as it travels between threads: an array, because property names take longer to copy than the values. */
@@ -68,9 +68,12 @@ export const unpackInspected = ([stat, sha256]: PackedInspected): Inspected => (
 
 export type PackedFound = readonly [directory: number, stat: PackedStat | undefined];
 
-export const unpackFound = ([directory, stat]: PackedFound): Found => ({ directory, stat: stat && unpackStat(stat) });
+export const unpackFound = ([directory, stat]: PackedFound): StatInDirectory => ({
+  directory,
+  stat: stat && unpackStat(stat),
+});
 
-export interface Found {
+export interface StatInDirectory {
   readonly directory: number;
   /** Undefined when nothing is there. */
   readonly stat: Stat | undefined;

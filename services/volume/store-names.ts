@@ -83,5 +83,5 @@ const RULES = [...FILTERED, ...UNFILTERED].map(([directory, own], at) => ({
 }));
 
 /** Undefined for a directory that may hold any name, such as a staged tree. */
-export const ruleOf = (place: string | undefined): NameRule | undefined =>
-  place === undefined ? undefined : RULES.find(({ directory }) => directory.test(place));
+export const ruleOf = (controlPath: string | undefined): NameRule | undefined =>
+  controlPath === undefined ? undefined : RULES.find(({ directory }) => directory.test(controlPath));

@@ -2,8 +2,8 @@
 
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import { trueMode } from "./lifted-mode.js";
 import { openBeneathSync, STATX_BYTES, statxSync } from "./native.js";
+import { trueMode } from "./overridden-mode.js";
 import { specialBitsOf, typeOfMode } from "./stat.js";
 import { releaseSync } from "./sync-calls.js";
 import type { Stat, Surveyed } from "./volume.js";
@@ -50,13 +50,13 @@ export function listSync(control: number, name: string): string | undefined {
   }
 }
 
-export const namesIn = (list: string | undefined): string[] | undefined => (list === "" ? [] : list?.split("/"));
+export const splitNames = (list: string | undefined): string[] | undefined => (list === "" ? [] : list?.split("/"));
 
 export function unpackSurvey([stats, lists]: PackedSurvey): (Surveyed | undefined)[] {
   const view = new DataView(stats.buffer, stats.byteOffset, stats.length);
   return Array.from({ length: stats.length / STATX_BYTES }, (_, index) => {
     const at = index * STATX_BYTES;
-    const names = index < lists.length ? namesIn(lists[index]) : [];
+    const names = index < lists.length ? splitNames(lists[index]) : [];
     if (!names || !isComplete(view, at)) return undefined;
     return { stat: statAt(view, at), names };
   });

@@ -2,24 +2,26 @@
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { sameBytes } from "../model/content.js";
+import { networkFileCalls, retryOnEstale } from "./network-calls.js";
 import { atPath, onDisk } from "./on-disk.js";
-import { NOT_GIVEN, NOTHING } from "./pool.js";
-import { counted } from "./pulse.js";
-import { again, steady } from "./steady.js";
+import { ABSENT_CODES, NOT_GIVEN } from "./pool.js";
+import { tracked } from "./stall-detector.js";
 import { setTimeAt } from "./times.js";
 import { codeOf, type NewLink, type Stat, succeeded, unless } from "./volume.js";
 import { writeXattrs } from "./xattr-writes.js";
 
-const [symlink, readlink] = [promisify(fs.symlink), promisify(fs.readlink)];
-const read = again(counted((path: string) => readlink(onDisk(path), { encoding: "buffer" })));
-const lchown = counted(atPath(promisify(fs.lchown)));
-const make = counted((target: Uint8Array, path: string) => symlink(Buffer.from(target), onDisk(path)));
+const symlink = promisify(fs.symlink);
+const readlink = promisify(fs.readlink);
+const read = retryOnEstale(tracked((path: string) => readlink(onDisk(path), { encoding: "buffer" })));
+const lchown = tracked(atPath(promisify(fs.lchown)));
+const make = tracked((target: Uint8Array, path: string) => symlink(Buffer.from(target), onDisk(path)));
 
 /** `Volume.readLink`. The kernel answers EINVAL for what is no link. */
-export const readLink = (path: string): Promise<Uint8Array | undefined> => unless([...NOTHING, "EINVAL"], read(path));
+export const readLink = (path: string): Promise<Uint8Array | undefined> =>
+  unless([...ABSENT_CODES, "EINVAL"], read(path));
 
 /** `Volume.makeLink`. */
-export async function makeLink(
+export async function makeSymlink(
   path: string,
   target: Uint8Array,
   { owner, mtimeNs, systemXattrs = {} }: NewLink,
@@ -34,5 +36,5 @@ export async function makeLink(
     await succeeded(lchown(path, -1, owner.gid), NOT_GIVEN);
   await writeXattrs(path, Object.entries(systemXattrs));
   await setTimeAt(path, mtimeNs);
-  return await steady.lstat(path);
+  return await networkFileCalls.lstat(path);
 }

@@ -2,11 +2,11 @@
 
 import { hash } from "node:crypto";
 import fs from "node:fs";
-import type { Filling } from "./calls.js";
+import type { FileFill } from "./calls.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync } from "./native.js";
 import { onDisk } from "./on-disk.js";
-import { NOT_GIVEN, NOTHING, some } from "./pool.js";
+import { ABSENT_CODES, NOT_GIVEN, some } from "./pool.js";
 import { toRights } from "./rights.js";
 import { toStat } from "./stat.js";
 import { setTimeSync } from "./times.js";
@@ -34,8 +34,8 @@ export function durably(call: (fd: number) => void, fd: number): void {
 
 export const statOfSync = (fd: number): Stat => toStat(fs.fstatSync(fd, { bigint: true }));
 
-export function lookSync(at: string): Stat | undefined {
-  const found = unlessCode(NOTHING, () => fs.lstatSync(onDisk(at), { bigint: true, throwIfNoEntry: false }));
+export function statIfExistsSync(at: string): Stat | undefined {
+  const found = unlessCode(ABSENT_CODES, () => fs.lstatSync(onDisk(at), { bigint: true, throwIfNoEntry: false }));
   return found && toStat(found);
 }
 
@@ -116,7 +116,7 @@ export function writeContentSync(fd: number, bytes: Uint8Array, offset = 0): voi
 }
 
 /** `Calls.fill`. */
-export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: Filling): Inspected {
+export function fillSync(fd: number, { bytes, mode, mtimeNs, owner }: FileFill): Inspected {
   writeContentSync(fd, bytes);
   beginWriteBackSync(fd);
   setTimeSync(fd, mtimeNs);

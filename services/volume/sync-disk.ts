@@ -8,9 +8,9 @@ import { onDisk, spelledNamesSync } from "./on-disk.js";
 import {
   durably,
   fillSync,
-  lookSync,
   releaseSync,
   rightsOfOpenSync,
+  statIfExistsSync,
   statOfSync,
   unlessCode,
   writeContentSync,
@@ -177,7 +177,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   }
 
   stat({ at }: Name): Stat | undefined {
-    return lookSync(at);
+    return statIfExistsSync(at);
   }
 
   list({ at }: Name): string[] | undefined {

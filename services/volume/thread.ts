@@ -1,13 +1,13 @@
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import type { FileCalls, Filling } from "./calls.js";
+import type { FileCalls, FileFill } from "./calls.js";
 import type { OnDurabilityError } from "./handle.js";
-import type { CallName, KernelResult, Sent } from "./kernel.js";
+import type { CallName, KernelResult, SentCall } from "./kernel.js";
 import { pool, readInPool } from "./pool.js";
-import { pulse } from "./pulse.js";
 import { Slots } from "./slots.js";
+import { stallDetector } from "./stall-detector.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
-import { namesIn, unpackSurvey } from "./survey.js";
+import { splitNames, unpackSurvey } from "./survey.js";
 import type { Inspected, Volume } from "./volume.js";
 
 /** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
@@ -23,16 +23,16 @@ const MESSAGES_MAX = 8;
 const WEIGHT_MAX = 32;
 
 /** Calls that each replace several trips through the pool. */
-const SEVERAL: ReadonlySet<Sent[0]> = new Set([
+const SEVERAL: ReadonlySet<SentCall[0]> = new Set([
   "fill",
-  "lookBeneath",
+  "statBeneath",
   "findBeneath",
   "examineBeneath",
   "rightsBeneath",
   "readPiece",
   "survey",
   "listAll",
-  "glance",
+  "statAndRead",
   "inspect",
   "isChangeable",
   "isBare",
@@ -41,15 +41,15 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
 ]);
 
 interface Waiting {
-  readonly name: Sent[0];
+  readonly name: SentCall[0];
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;
 }
 
 /** Turns answers that travel as arrays back into objects. */
-const UNPACKED: { readonly [Name in Sent[0]]?: (packed: never) => unknown } = {
+const UNPACKED: { readonly [Name in SentCall[0]]?: (packed: never) => unknown } = {
   survey: unpackSurvey,
-  listAll: (lists: readonly (string | undefined)[]) => lists.map(namesIn),
+  listAll: (lists: readonly (string | undefined)[]) => lists.map(splitNames),
   fstat: unpackStat,
   lstat: unpackStat,
   fill: unpackInspected,
@@ -64,7 +64,7 @@ function deliver(caller: Waiting | undefined, answer: KernelResult): void {
 
 /** Calls that wait to be sent together. */
 class Message {
-  readonly calls: Sent[] = [];
+  readonly calls: SentCall[] = [];
   readonly callers: Waiting[] = [];
   /** The buffers of the calls, which are transferred. */
   readonly bytes: ArrayBuffer[] = [];
@@ -86,18 +86,18 @@ class CallThread {
   /** The callers of each message under way, the oldest first. */
   private readonly sent: Waiting[][] = [];
 
-  call<T>(...sent: Sent): Promise<T> {
+  call<T>(...sent: SentCall): Promise<T> {
     return this.weighed(1, sent);
   }
 
   /** As `call`, for a job that takes as long as `weight` calls. */
-  weighed<T>(weight: number, sent: Sent): Promise<T> {
+  weighed<T>(weight: number, sent: SentCall): Promise<T> {
     return new Promise<T>((resolve, reject) =>
       this.push(sent, { name: sent[0], resolve: resolve as Waiting["resolve"], reject }, weight),
     );
   }
 
-  push(sent: Sent, caller: Waiting, weight = 1): void {
+  push(sent: SentCall, caller: Waiting, weight = 1): void {
     if (this.waiting.length === 0) this.sendSoon();
     if ((this.waiting.at(-1)?.weight ?? WEIGHT_MAX) >= WEIGHT_MAX) this.waiting.push(new Message());
     const message = this.waiting.at(-1) as Message;
@@ -112,7 +112,7 @@ class CallThread {
     return this.call("write", fd, this.own(bytes), position);
   }
 
-  fill(fd: number, { bytes, mode, mtimeNs, owner }: Filling): Promise<Inspected> {
+  fill(fd: number, { bytes, mode, mtimeNs, owner }: FileFill): Promise<Inspected> {
     return this.call("fill", fd, this.own(bytes), mode, mtimeNs, owner?.uid, owner?.gid);
   }
 
@@ -135,7 +135,7 @@ class CallThread {
       if (message.calls.length === 1 && this.sent.length === 0 && this.sendAlone(message)) continue;
       this.worker ??= this.start();
       if (this.sent.length === 0) this.worker.ref();
-      pulse.begin();
+      stallDetector.begin();
       this.sent.push(message.callers);
       this.worker.postMessage(message.calls, message.bytes);
     }
@@ -143,7 +143,8 @@ class CallThread {
 
   /** Makes a single call through the pool, unless it replaces several trips: a message would take longer. */
   private sendAlone({ calls, callers }: Message): boolean {
-    const [[name, ...values], caller] = [calls[0] as Sent, callers[0] as Waiting];
+    const [name, ...values] = calls[0] as SentCall;
+    const caller = callers[0] as Waiting;
     if (SEVERAL.has(name) || name === "read") return false;
     (pool[name as CallName] as (...given: unknown[]) => Promise<unknown>)(...values).then(
       caller.resolve,
@@ -153,7 +154,7 @@ class CallThread {
   }
 
   private answered(answers: readonly KernelResult[]): void {
-    pulse.end();
+    stallDetector.end();
     const callers = this.sent.shift() ?? [];
     if (this.waiting.length > 0) this.sendSoon();
     // Only calls under way keep the process from ending.
@@ -216,11 +217,11 @@ export const thread: FileCalls = {
     bytes.length > PIECE_BYTES_MAX ? pool.write(fd, bytes, position) : calls.write(fd, bytes, position),
   writeBack: on("writeBack"),
   fill: (fd, filling) => (filling.bytes.length > PIECE_BYTES_MAX ? pool.fill(fd, filling) : calls.fill(fd, filling)),
-  lookBeneath: on("lookBeneath"),
+  statBeneath: on("statBeneath"),
   findBeneath: on("findBeneath"),
   survey: on("survey"),
   listAll: on("listAll"),
-  glance: on("glance"),
+  statAndRead: on("statAndRead"),
   examineBeneath: (root, path, name, sizeBytes) =>
     sizeBytes > PIECE_BYTES_MAX
       ? pool.examineBeneath(root, path, name, sizeBytes)

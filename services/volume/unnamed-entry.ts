@@ -4,8 +4,8 @@ import { promisify } from "node:util";
 import type { LiveAttributes } from "../model/file-metadata.js";
 import type { FilePath } from "../model/path.js";
 import { spelled } from "../model/spelling.js";
-import { NOTHING } from "./pool.js";
-import { pulse } from "./pulse.js";
+import { ABSENT_CODES } from "./pool.js";
+import { stallDetector } from "./stall-detector.js";
 import { toStat } from "./stat.js";
 import { type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "./volume.js";
 import { xattrsAt } from "./xattrs.js";
@@ -53,13 +53,13 @@ export class UnnamedEntry implements AsyncDisposable {
 
   /** Undefined when nothing is there any more. */
   async stat(): Promise<Stat | undefined> {
-    const found = await unless(NOTHING, pulse.watch(lstat(this.at, { bigint: true })));
+    const found = await unless(ABSENT_CODES, stallDetector.watch(lstat(this.at, { bigint: true })));
     return found && toStat(found);
   }
 
   /** Undefined when it is no symbolic link. */
   readLink(): Promise<Uint8Array | undefined> {
-    return unless([...NOTHING, "EINVAL"], pulse.watch(readlink(this.at, "buffer")));
+    return unless([...ABSENT_CODES, "EINVAL"], stallDetector.watch(readlink(this.at, "buffer")));
   }
 
   async extended(): Promise<LiveAttributes> {
@@ -69,7 +69,7 @@ export class UnnamedEntry implements AsyncDisposable {
   /** Gives the file a second name while `use` works with it, because the calls of a volume take no bytes for a name. */
   async held<T>(use: (held: Name) => Promise<T>): Promise<T> {
     const held = this.volume.control(this.nextName());
-    await pulse.watch(link(this.at, held.at));
+    await stallDetector.watch(link(this.at, held.at));
     try {
       return await use(held);
     } finally {
@@ -79,12 +79,12 @@ export class UnnamedEntry implements AsyncDisposable {
 
   /** Moves it to `target`. A directory may take the place of an empty directory. */
   async rename(target: Name): Promise<void> {
-    await pulse.watch(rename(this.at, target.at));
+    await stallDetector.watch(rename(this.at, target.at));
     await this.volume.syncDirectory(this.directory);
   }
 
   async unlink(): Promise<void> {
-    await pulse.watch(unlink(this.at));
+    await stallDetector.watch(unlink(this.at));
     await this.volume.syncDirectory(this.directory);
   }
 

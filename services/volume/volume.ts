@@ -13,7 +13,7 @@ import type { VolumeKind } from "./kind.js";
 export interface Name {
   readonly at: string;
   /** Of a control name: its path below `.safefile/`. Its listings leave out foreign names (store-names.ts). */
-  readonly place?: string;
+  readonly controlPath?: string;
 }
 
 /** A live name whose parent directory is held open, so that no other program can put a symlink in the way (I12). */
@@ -24,7 +24,7 @@ export interface LiveName extends Name, AsyncDisposable {
 }
 
 /**
- * The calls that make or remove a live name also work in a read-only directory of the service's user (lifts.ts). With
+ * The calls that make or remove a live name also work in a read-only directory of the service's user (mode-overrides.ts). With
  * this form of the name, and with `isGuarded`, they fail there.
  */
 export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
@@ -33,10 +33,10 @@ export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...
 export type Direction = "in" | "out";
 
 /** What `Volume.dryRun` has found out. Only it knows the keys. */
-export type Verdicts = Map<string, Promise<void>>;
+export type DryRunCache = Map<string, Promise<void>>;
 
 /** An entry that a restore or a rollback brings back. Only such an entry may enter a directory with a project quota. */
-export interface Comeback {
+export interface RestoredEntry {
   readonly sizeBytes: number;
   /** What the earlier entries of the operation leave of each project's quota. `dryRun` fills it. */
   readonly quotas?: Map<number, number>;
@@ -44,8 +44,8 @@ export interface Comeback {
 
 export interface DryRunOptions {
   readonly isGuarded?: boolean | undefined;
-  readonly verdicts?: Verdicts | undefined;
-  readonly comeback?: Comeback | undefined;
+  readonly verdicts?: DryRunCache | undefined;
+  readonly restoredEntry?: RestoredEntry | undefined;
 }
 
 export type NewLink = Pick<Attributes, "owner" | "mtimeNs" | "systemXattrs">;
@@ -109,7 +109,7 @@ export interface Inspected {
 }
 
 /** A plain file as it was at one look. */
-export interface Glance {
+export interface StatAndBytes {
   readonly stat: Stat;
   readonly extended: LiveAttributes;
   /** Its first bytes, up to what was asked for. */
@@ -164,9 +164,9 @@ export interface Handle extends AsyncDisposable {
 }
 
 /** What the file system, or a quota of this process, allows. Without a known limit, sizes and inodes are infinite. */
-export interface Room {
+export interface Capacity {
   /** A rename needs room that no file can hold for it, as on btrfs. */
-  readonly renamesNeedRoom?: boolean;
+  readonly renamesNeedSpace?: boolean;
   readonly sizeBytes: number;
   readonly freeBytes: number;
   readonly inodes: number;
@@ -175,7 +175,7 @@ export interface Room {
 
 /** The calls that a reserve is made with. */
 export interface Space {
-  room(): Promise<Room>;
+  capacity(): Promise<Capacity>;
   /** The size of the blocks of a file; undefined when there is none. */
   heldBytes(name: Name): Promise<number | undefined>;
   /** Makes a file unless it is there, and gives it blocks for `sizeBytes`. Its size stays. Throws ENOTSUP. */
@@ -230,7 +230,7 @@ export interface Volume {
    * The plain file at `path` with its first bytes, up to `bytesMax`: opened, looked at and read in one go. Undefined
    * when there is none, when it cannot be read, or when the single calls are as fast on this volume: make those then.
    */
-  glance(path: FilePath, bytesMax: number): Promise<Glance | undefined>;
+  statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined>;
   /** What is at `path`, undefined for nothing; a plain file of `sizeBytes` with its digest. Throws as `locate` does. */
   examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined>;
   /** As `locate`, after making the missing parents. Returns the directories made, deepest last. */

@@ -21,7 +21,8 @@ import { DependencyLog } from "../support/dependency-log.js";
 const cleanup = new Cleanup();
 after(() => cleanup.end());
 const root = new Authority(cleanup);
-const [issuing, sibling] = [root.intermediate(cleanup, "Issuing"), root.intermediate(cleanup, "Sibling")];
+const issuing = root.intermediate(cleanup, "Issuing");
+const sibling = root.intermediate(cleanup, "Sibling");
 const joined = (...files: string[]): Buffer => Buffer.concat(files.map((file) => readFileSync(file)));
 
 async function listen(t: TestContext, options: TlsOptions) {
@@ -76,13 +77,15 @@ test("an intermediate authority names callers by itself, and others below its ro
 test("an open connection names its caller only as long as its authority is certain to be in the file", async (t) => {
   const other = new Authority(cleanup, "Other");
   const { files, trust, clientOf, closed } = await start(t, root.ca, other.ca);
-  const [direct, indirect] = [await clientOf(root), await clientOf(issuing, issuing.ca)];
-  const [used, unused] = [await clientOf(other), await clientOf(other)];
+  const direct = await clientOf(root);
+  const indirect = await clientOf(issuing, issuing.ca);
+  const used = await clientOf(other);
+  const unused = await clientOf(other);
   trust(root.ca, other.ca, sibling.ca);
-  await files.look();
+  await files.poll();
   assert.deepEqual([await direct(), await indirect(), await used()], ["cn:alice", "cn:alice", "cn:alice"]);
   trust(root.ca);
-  await files.look();
+  await files.poll();
   assert.equal(await direct(), "cn:alice");
   for (const each of [used, unused, indirect]) await assert.rejects(each, { status: "UNAVAILABLE" });
   assert.equal(closed.mock.callCount(), 3);
@@ -93,7 +96,7 @@ test("an expired certificate does not replace the one in use", async (t) => {
   const { tls, files, refusals, install } = await start(t, root.ca);
   const before = tls.value;
   install(root.issue({ subject: "/CN=safefile", days: 0 }));
-  await files.look();
+  await files.poll();
   assert.equal(tls.value, before);
   assert.match(refusals.join(), /^tlsCertFile: the certificate in .+ expired at 20/);
 });
@@ -101,7 +104,8 @@ test("an expired certificate does not replace the one in use", async (t) => {
 test("the end of a certificate is told before it comes, and until the file is replaced", (t) => {
   const log = new DependencyLog();
   const pemOf = (days: number): Buffer => joined(root.issue({ subject: "/CN=a", days }).cert);
-  const [short, long] = [pemOf(1), pemOf(365)];
+  const short = pemOf(1);
+  const long = pemOf(365);
   const files = {
     tlsCertFile: short,
     redisCertFile: long,
@@ -110,17 +114,17 @@ test("the end of a certificate is told before it comes, and until the file is re
   };
   const ends = new CertificateEnds(() => files, log);
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
-  const toldAfter = (hours: number): string => {
+  const reportedAfter = (hours: number): string => {
     t.mock.timers.tick(hours * 3_600_000);
-    ends.look();
+    ends.poll();
     return log.messages.join("\n");
   };
-  assert.equal(toldAfter(20), "");
-  assert.match(toldAfter(3), /^The certificate in tlsCertFile expires at \S+ Replace the file\.$/);
-  assert.match(toldAfter(2), /^The certificate in tlsCertFile expired at .+$/);
+  assert.equal(reportedAfter(20), "");
+  assert.match(reportedAfter(3), /^The certificate in tlsCertFile expires at \S+ Replace the file\.$/);
+  assert.match(reportedAfter(2), /^The certificate in tlsCertFile expired at .+$/);
   files.tlsCertFile = long;
-  assert.equal(toldAfter(0), "");
-  assert.equal(toldAfter(351 * 24).match(/expires at/g)?.length, 3);
+  assert.equal(reportedAfter(0), "");
+  assert.equal(reportedAfter(351 * 24).match(/expires at/g)?.length, 3);
 });
 
 test("Redis is called by its name, and may be vouched for by an intermediate authority", async (t) => {

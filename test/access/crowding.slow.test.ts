@@ -17,7 +17,8 @@ test("one caller crowds out no other", async (t) => {
   const [one, two] = await Promise.all(
     [1, 2].map(() => guarded.start({ uploadsKeptMax: 4, streamsMax: 1_000, uploadIdleMs: 600_000 })),
   );
-  const [a, b] = [guarded.as(one!, "a"), guarded.as(one!, "b")];
+  const a = guarded.as(one!, "a");
+  const b = guarded.as(one!, "b");
   for (const [name, caller] of Object.entries({ a, b }))
     await caller.call(FileOpsService.method.writeFile, { path: `${name}/tree/file`, data: Buffer.from(name) });
 

@@ -149,23 +149,23 @@ test("changed files are read again, and the old ones count while the new ones ar
   write(FILE);
   const reloaded = await Reloaded.of((read) => Identities.read(file, read, new KeyServers(new DependencyLog())));
   const before = reloaded.value;
-  assert.equal(await reloaded.look(), false);
+  assert.equal(await reloaded.poll(), false);
   assert.equal(reloaded.value, before);
 
   write("tokens: [");
-  await assert.rejects(reloaded.look(), NamedFileError);
+  await assert.rejects(reloaded.poll(), NamedFileError);
   rmSync(file);
-  await assert.rejects(reloaded.look(), /does not exist/);
+  await assert.rejects(reloaded.poll(), /does not exist/);
   assert.equal((await reloaded.value.callerOf("new")).identity, "token:backup");
 
   write(FILE.replace(sha256("new").toUpperCase(), sha256("newest")));
-  assert.equal(await reloaded.look(), true);
+  assert.equal(await reloaded.poll(), true);
   assert.equal(await problemOf(() => reloaded.value.callerOf("new")), "unknown");
 
   // A file that another one names counts, too.
   const token = await sign(GOOD, later);
   assert.equal(await problemOf(() => reloaded.value.callerOf(token)), "unknown");
   write(JSON.stringify({ keys: [later.jwk] }), "keys.json");
-  assert.equal(await reloaded.look(), true);
+  assert.equal(await reloaded.poll(), true);
   assert.equal((await reloaded.value.callerOf(token)).identity, "jwt:corp/42");
 });

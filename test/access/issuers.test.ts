@@ -27,7 +27,8 @@ async function keyPair(kid?: string) {
   const header = { alg: "ES256", ...(kid && { kid }) };
   return { header, privateKey, jwk: { ...(await exportJWK(publicKey)), ...header } };
 }
-const [own, later] = [await keyPair("own"), await keyPair("later")];
+const own = await keyPair("own");
+const later = await keyPair("later");
 
 const nowS = (): number => Math.floor(Date.now() / 1000);
 const sign = (claims: JWTPayload = {}, { header, privateKey } = own): Promise<string> =>
@@ -44,7 +45,7 @@ async function open(fields: object, keys: readonly object[] = [own.jwk]) {
   const servers = new KeyServers(log);
   const identities = await Identities.read(file, readNamed, servers);
   const callerOf = async (claims?: JWTPayload, pair = own) => await identities.callerOf(await sign(claims, pair));
-  return { callerOf, log, look: (inUse = identities.keyUrls) => servers.look(inUse) };
+  return { callerOf, log, look: (inUse = identities.keyUrls) => servers.poll(inUse) };
 }
 
 const policies = Policies.of(
@@ -102,7 +103,9 @@ test("keys of a SPIFFE bundle count, and so does each of several keys without id
   assert.equal((await bundle.callerOf()).identity, "jwt:corp/42");
   await assert.rejects(bundle.callerOf({}, later), /not signed by a key of that issuer/);
 
-  const [old, next, foreign] = [await keyPair(), await keyPair(), await keyPair()];
+  const old = await keyPair();
+  const next = await keyPair();
+  const foreign = await keyPair();
   const { callerOf } = await open({}, [old.jwk, next.jwk]);
   for (const pair of [old, next]) assert.equal((await callerOf({}, pair)).identity, "jwt:corp/42");
   await assert.rejects(callerOf({}, foreign), /not signed by a key of that issuer/);
@@ -156,7 +159,7 @@ test("keys at an address: a new one is found, and a server that is away makes cl
 
 test("each reason why keys cannot be read is told, with what to do", async (t) => {
   const { issuer, fields } = await startIssuer(t);
-  const told = async (changed: object): Promise<string> => {
+  const reported = async (changed: object): Promise<string> => {
     const { callerOf, log, look } = await open({ ...fields, ...changed });
     await assert.rejects(callerOf(), UNCHECKED);
     const message = log.messages.join();
@@ -165,10 +168,10 @@ test("each reason why keys cannot be read is told, with what to do", async (t) =
     assert.deepEqual(log.messages, [], "an issuer that was taken out fails no more");
     return message;
   };
-  assert.match(await told({ keysTokenFile: undefined }), /HTTP status 403: keysTokenFile/);
-  assert.match(await told({ keysCaFile: undefined }), /not trusted .+ keysCaFile/);
+  assert.match(await reported({ keysTokenFile: undefined }), /HTTP status 403: keysTokenFile/);
+  assert.match(await reported({ keysCaFile: undefined }), /not trusted .+ keysCaFile/);
   issuer.body = { jwks_uri: fields.keys };
-  assert.match(await told({}), /a discovery document/);
+  assert.match(await reported({}), /a discovery document/);
   issuer.status = 302;
-  assert.match(await told({}), /HTTP status 302: give the address/);
+  assert.match(await reported({}), /HTTP status 302: give the address/);
 });

@@ -15,11 +15,11 @@ test("a changed file is in force without a restart, and a broken one is not", as
   const directory = await mkdtemp(path.join(tmpdir(), "safefile-policy-"));
   cleanup.defer(() => rm(directory, { recursive: true }));
   const policyFile = path.join(directory, "policies.cedar");
-  const told: string[] = [];
+  const reported: string[] = [];
   const files = new NamedFiles({
-    renewed: (what) => told.push(`${what} renewed`),
-    refused: (_what, message) => told.push(message),
-    accepted: (what) => told.push(`${what} accepted`),
+    renewed: (what) => reported.push(`${what} renewed`),
+    refused: (_what, message) => reported.push(message),
+    accepted: (what) => reported.push(`${what} accepted`),
   });
   const open = () => openPolicies({ policyFile, volumeName: "main" }, files);
   await assert.rejects(open(), NamedFileError);
@@ -30,19 +30,19 @@ test("a changed file is in force without a restart, and a broken one is not", as
   assert(policies);
   const mayRead = (at: string) => policies.decide(NO_NAME, "read", at).isAllowed;
 
-  await files.look();
-  assert.deepEqual(told, []);
+  await files.poll();
+  assert.deepEqual(reported, []);
   await writeFile(`${policyFile}.new`, permit("b"));
   await rename(`${policyFile}.new`, policyFile);
-  await files.look();
-  assert.deepEqual([told.splice(0), mayRead("a/x"), mayRead("b/x")], [["policyFile renewed"], false, true]);
+  await files.poll();
+  assert.deepEqual([reported.splice(0), mayRead("a/x"), mayRead("b/x")], [["policyFile renewed"], false, true]);
 
   await writeFile(policyFile, "");
-  await files.look();
-  assert.equal(told.length, 1);
-  assert.match(told.splice(0)[0] ?? "", /there is no rule/);
+  await files.poll();
+  assert.equal(reported.length, 1);
+  assert.match(reported.splice(0)[0] ?? "", /there is no rule/);
   assert.equal(mayRead("b/x"), true);
   await writeFile(policyFile, permit("b"));
-  await files.look();
-  assert.deepEqual([told, mayRead("b/x")], [["policyFile accepted"], true]);
+  await files.poll();
+  assert.deepEqual([reported, mayRead("b/x")], [["policyFile accepted"], true]);
 });

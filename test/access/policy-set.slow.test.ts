@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
 import type { Caller } from "../../services/access/caller.js";
-import { PolicyError, readRules } from "../../services/access/policy-rules.js";
+import { PolicyError, readPolicyRules } from "../../services/access/policy-rules.js";
 import type { Action } from "../../services/access/policy-schema.js";
 import { Policies } from "../../services/access/policy-set.js";
 import { fc } from "../support/properties.js";
@@ -99,9 +99,9 @@ test("other rules replace the present ones, unless they are wrong", () => {
   const policies = Policies.of(permit(`in ${PATH}"a"`), "main");
   const other = Policies.of(permit(`in ${PATH}"a"`), "main");
   assert.equal(policies.decide(web, "read", "a/x").isAllowed, true);
-  assert.throws(() => policies.replace(readRules(permit(`in ${PATH}"b/"`), "main")), PolicyError);
+  assert.throws(() => policies.replace(readPolicyRules(permit(`in ${PATH}"b/"`), "main")), PolicyError);
   assert.equal(policies.decide(web, "read", "a/x").isAllowed, true);
-  policies.replace(readRules(permit(`in ${PATH}"b"`), "main"));
+  policies.replace(readPolicyRules(permit(`in ${PATH}"b"`), "main"));
   assert.equal(policies.decide(web, "read", "a/x").isAllowed, false);
   assert.equal(policies.decide(web, "read", "b/x").isAllowed, true);
   assert.equal(other.decide(web, "read", "a/x").isAllowed, true);
@@ -221,7 +221,9 @@ test("kept decisions and decisions for trees agree with asking for each path", (
 });
 
 test("a rule that takes a right away at a name covers its other normal forms, and a permit does not", () => {
-  const [nfc, nfd, angstrom] = ["caf\u00e9", "cafe�CC81�", "�E284AB�"];
+  const nfc = "caf\u00e9";
+  const nfd = "cafe�CC81�";
+  const angstrom = "�E284AB�";
   const policies = Policies.of(
     `permit (principal, action, resource in Safefile::Path::"a") unless { resource in Safefile::Path::"a/\u00c5" };
     @id("no") forbid (principal, action, resource in Safefile::Path::"a/${nfc}/${nfc}");

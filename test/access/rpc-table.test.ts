@@ -10,13 +10,13 @@ import {
 } from "@bufbuild/protobuf";
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { LockScope } from "#gen/lock_service_pb.js";
-import { type Need, type Row, RPC_TABLE } from "../../services/access/rpc-table.js";
+import { type Need, RPC_TABLE, type RpcRow } from "../../services/access/rpc-table.js";
 import { SERVICES } from "../../services/api/grpc/services.js";
 
-const rowOf = ({ parent, localName }: DescMethod): Row<Message> | undefined =>
-  (RPC_TABLE as Readonly<Record<string, Readonly<Record<string, Row<never>>>>>)[parent.typeName]?.[
+const rowOf = ({ parent, localName }: DescMethod): RpcRow<Message> | undefined =>
+  (RPC_TABLE as Readonly<Record<string, Readonly<Record<string, RpcRow<never>>>>>)[parent.typeName]?.[
     localName
-  ] as Row<Message>;
+  ] as RpcRow<Message>;
 const METHODS = SERVICES.flatMap((service) => service.methods);
 
 /** Fields that could lead past a policy. */

@@ -13,7 +13,7 @@ import { ROOT } from "../../scripts/test/files.js";
 import { NO_NAME } from "../../services/access/caller.js";
 import type { Credentials } from "../../services/access/callers.js";
 import { Policies } from "../../services/access/policy-set.js";
-import { type PlaceName, SCARCE_PLACES, type ScarcePlace } from "../../services/access/scarce-places.js";
+import { QUOTAS, type Quota, type QuotaName } from "../../services/access/quotas.js";
 import { type Permit, Shares } from "../../services/access/shares.js";
 import { Calls } from "../../services/api/grpc/call.js";
 import { streamsRequests } from "../../services/api/grpc/method-kind.js";
@@ -25,7 +25,7 @@ import { DrainingError, SafeOperationError } from "../../services/errors/index.j
 import { Scheduler } from "../../services/scheduler/scheduler.js";
 import { Parsers } from "../../services/write/content-rules/parsers.js";
 
-const PLACES = Object.entries(SCARCE_PLACES) as [PlaceName, ScarcePlace][];
+const ALL_QUOTAS = Object.entries(QUOTAS) as [QuotaName, Quota][];
 const SETTINGS = {
   ...schema.parse({}),
   callsMax: 40,
@@ -49,7 +49,7 @@ function fill(shares: Shares, identity: string) {
     }
 }
 
-for (const [name, place] of PLACES)
+for (const [name, quota] of ALL_QUOTAS)
   test(`${name}: one identity reaches its limit, hears why it gets no more, and shuts out no other`, () => {
     const shares = new Shares(name, SETTINGS);
     const { limit } = shares;
@@ -57,9 +57,9 @@ for (const [name, place] of PLACES)
     assert.equal(unnamed.amount, limit);
     unnamed.holding[Symbol.dispose]();
     const alone = fill(shares, "greedy");
-    assert.equal(alone.amount, place.share === "lent" ? limit : Math.ceil(limit / 2));
-    assert.match(alone.refusal.message, new RegExp(`(?=.*${place.what})(?=.*greedy).*Nothing was changed; \\w`));
-    assert.equal(alone.refusal.status, place.kept ? "INVALID_ARGUMENT" : "RESOURCE_EXHAUSTED");
+    assert.equal(alone.amount, quota.share === "lent" ? limit : Math.ceil(limit / 2));
+    assert.match(alone.refusal.message, new RegExp(`(?=.*${quota.what})(?=.*greedy).*Nothing was changed; \\w`));
+    assert.equal(alone.refusal.status, quota.kept ? "INVALID_ARGUMENT" : "RESOURCE_EXHAUSTED");
     alone.holding[Symbol.dispose]();
     assert.equal(shares.total, 0);
     if (limit === 1) return;
@@ -71,7 +71,7 @@ for (const [name, place] of PLACES)
     assert(modest.amount >= limit / 8, `only ${modest.amount} of ${limit}`);
     assert.equal(fill(shares, "greedy").amount, 0);
     const third = fill(shares, "third");
-    assert(shares.total <= (place.share === "lent" ? limit + Math.ceil(limit / 8) : limit));
+    assert(shares.total <= (quota.share === "lent" ? limit + Math.ceil(limit / 8) : limit));
     assert.doesNotMatch(third.refusal.message, /greedy|modest/);
   });
 
@@ -122,7 +122,7 @@ function start(t: TestContext) {
   };
 }
 
-for (const [name, { rpcs = [], what, share }] of PLACES)
+for (const [name, { rpcs = [], what, share }] of ALL_QUOTAS)
   for (const rpc of rpcs)
     test(`${rpc} takes ${name} only with a right, and leaves some to others`, async (t) => {
       const method = METHODS.find((each) => each.name === rpc);

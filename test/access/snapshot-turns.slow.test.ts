@@ -17,7 +17,8 @@ test("one caller's snapshots do not hold up another's, on the same replica or on
     return client.snapshots;
   };
   mkdirSync(`${guarded.volume}/d`);
-  const [busy, stop] = [snapshotsOf("a", 0), new AbortController()];
+  const busy = snapshotsOf("a", 0);
+  const stop = new AbortController();
   await busy.create("d", "first");
   let done = 0;
   const options = { skipCapture: true, signal: stop.signal };
@@ -31,7 +32,9 @@ test("one caller's snapshots do not hold up another's, on the same replica or on
 });
 
 test("the large diffs of all patches of one identity take half of the places, and the others wait", async () => {
-  const [stop, reading, begun] = [new AbortController(), Promise.withResolvers<never>(), [] as string[]];
+  const stop = new AbortController();
+  const reading = Promise.withResolvers<never>();
+  const begun = [] as string[];
   const all = [..."aaaab"].map((identity) => {
     const read = () => {
       begun.push(identity);

@@ -18,7 +18,7 @@ import { PosixVolume } from "../../services/volume/posix.js";
 import { Cleanup } from "../support/cleanup.js";
 import { World } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
-import { submit, writing } from "../trees/course.js";
+import { submit, writing } from "../trees/scenario.js";
 
 const ENTRIES_MAX = 10;
 const limits = { lockWaitMs: 1_000, lockWaitMsMax: 1_000, writeBytesMax: 1_000, inlineBytesMax: 1_000 };

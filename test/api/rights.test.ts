@@ -8,7 +8,7 @@ import {
   WriteFileRequestSchema,
 } from "#gen/file_ops_service_pb.js";
 import { NO_NAME } from "../../services/access/caller.js";
-import { readRules } from "../../services/access/policy-rules.js";
+import { readPolicyRules } from "../../services/access/policy-rules.js";
 import { Policies } from "../../services/access/policy-set.js";
 import { CallerRights } from "../../services/api/grpc/rights.js";
 import { shownError } from "../../services/api/grpc/shown.js";
@@ -47,7 +47,7 @@ test("a change whose right was taken away while its bytes arrived is not submitt
   };
   const finish = () => mutations.finish({ intents: [] }, { validateOnly: false } as never, context);
   await finish();
-  policies.replace(readRules(permit("write", "b"), "main"));
+  policies.replace(readPolicyRules(permit("write", "b"), "main"));
   await assert.rejects(finish(), AccessDeniedError);
   assert.equal(submitted.length, 1);
 });

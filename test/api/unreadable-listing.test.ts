@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { chmodSync } from "node:fs";
 import { test } from "node:test";
-import { SeenListing } from "../../services/api/file-ops/seen-listing.js";
+import { VisibleListing } from "../../services/api/file-ops/visible-listing.js";
 import type { Rights } from "../../services/api/grpc/rights.js";
 import { Listing } from "../../services/read/query/listing.js";
 import { World } from "../support/core.js";
@@ -15,7 +15,7 @@ test("a caller under a policy learns once of each unreadable directory that it m
     world.cleanup.defer(() => chmodSync(`${world.root}/${name}`, 0o700));
   }
   const rights = { mayRead: (path: string) => path !== "hidden", mayReadIn: () => true } as unknown as Rights;
-  const listing = new SeenListing(new Listing(core.volume, core.files, 100), core.files, rights, true);
+  const listing = new VisibleListing(new Listing(core.volume, core.files, 100), core.files, rights, true);
   for (const count of [1, 2, 3, 4, 100]) {
     const [paths, unreadable]: [string[], string[]] = [[], []];
     for (let after: Uint8Array | undefined = new Uint8Array(); after; ) {

@@ -45,27 +45,27 @@ function graphOf(count: number, path: string): WaitGraph {
 
 test("a wait graph that fits is sent in full and in order", () => {
   const graph = graphOf(50, "a/b");
-  const told = toGraph(graph);
+  const reported = toGraph(graph);
   assert.deepEqual(
-    told.parties.map(({ partyId }) => partyId),
+    reported.parties.map(({ partyId }) => partyId),
     graph.parties.map(({ id }) => id),
   );
   assert.deepEqual(
-    told.edges.map(({ waiterPartyId, holderPartyId }) => [waiterPartyId, holderPartyId]),
+    reported.edges.map(({ waiterPartyId, holderPartyId }) => [waiterPartyId, holderPartyId]),
     graph.edges.map(({ waiter, holder }) => [waiter, holder]),
   );
-  assert.equal(told.truncated, false);
+  assert.equal(reported.truncated, false);
 });
 
 test("a wait graph that is too large for a client keeps its deadlock cycles, and both ends of each wait that it has", () => {
-  const told = toGraph(graphOf(5_000, "p".repeat(2_048)));
-  const size = toBinary(GetWaitGraphResponseSchema, create(GetWaitGraphResponseSchema, told)).length;
+  const reported = toGraph(graphOf(5_000, "p".repeat(2_048)));
+  const size = toBinary(GetWaitGraphResponseSchema, create(GetWaitGraphResponseSchema, reported)).length;
   assert.ok(size > 3.8 * 1024 * 1024 && size <= 4 * 1024 * 1024, String(size));
-  assert.equal(told.truncated, true);
-  const ids = new Set(told.parties.map(({ partyId }) => partyId));
-  for (const { waiterPartyId, holderPartyId } of told.edges)
+  assert.equal(reported.truncated, true);
+  const ids = new Set(reported.parties.map(({ partyId }) => partyId));
+  for (const { waiterPartyId, holderPartyId } of reported.edges)
     assert.ok(ids.has(waiterPartyId) && ids.has(holderPartyId));
-  assert.deepEqual(told.cycles[0]?.partyIds, ["000000", "004999"]);
-  const inCircle = told.edges.filter((edge) => edge.waiterPartyId === "004999" || edge.holderPartyId === "004999");
+  assert.deepEqual(reported.cycles[0]?.partyIds, ["000000", "004999"]);
+  const inCircle = reported.edges.filter((edge) => edge.waiterPartyId === "004999" || edge.holderPartyId === "004999");
   assert.equal(inCircle.length, 2);
 });

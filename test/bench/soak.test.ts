@@ -5,9 +5,9 @@ import { Content, piecesIn, sha256Of } from "../../bench/soak/content.js";
 import { Fold } from "../../bench/soak/fold.js";
 import { budgetGoal, growthGoal, snapshotGoal } from "../../bench/soak/goals.js";
 import { Latencies } from "../../bench/soak/latencies.js";
-import { Picture } from "../../bench/soak/picture.js";
+import type { Reported } from "../../bench/soak/reported.js";
+import { SnapshotRecord } from "../../bench/soak/snapshot-record.js";
 import { growthOf } from "../../bench/soak/store-size.js";
-import type { Told } from "../../bench/soak/told.js";
 import { Violation } from "../../bench/soak/violation.js";
 import { contentOf } from "../crash/content.js";
 
@@ -16,13 +16,13 @@ const to =
   (id: string): Effect =>
   () =>
     Content.of(bytesOf(id));
-const told = (path: string, revision: number, id: string, sha256 = sha256Of(bytesOf(id))): Told => {
+const reported = (path: string, revision: number, id: string, sha256 = sha256Of(bytesOf(id))): Reported => {
   return { path, revision, id, sha256 };
 };
 
 function written(account: Account, id: string): Change {
   const change = new Change(id, new Map([[account, to(id)]]));
-  account.enter(told(account.path, account.revision + 1, id), change);
+  account.enter(reported(account.path, account.revision + 1, id), change);
   return change;
 }
 
@@ -31,28 +31,28 @@ test("the soak's account follows the answers, whatever was done to the path", ()
   written(account, "one");
   const both = Buffer.concat([bytesOf("one"), bytesOf("two")]);
   const append = new Change("two", new Map([[account, (before) => before?.with(bytesOf("two"))]]));
-  account.enter(told("a", 2, "two", sha256Of(both)), append);
+  account.enter(reported("a", 2, "two", sha256Of(both)), append);
   assert(account.is({ revision: 2, sha256: sha256Of(both) }));
   assert(!account.is({ revision: 1, sha256: sha256Of(both) }));
-  account.enter(told("a", 3, "three", ""), new Change("three", new Map([[account, () => undefined]])));
+  account.enter(reported("a", 3, "three", ""), new Change("three", new Map([[account, () => undefined]])));
   assert(account.is(undefined));
 });
 
 test("the soak's account reports a skipped revision, a revision of another program and wrong bytes as violations", () => {
   const account = new Account("a");
   const change = new Change("one", new Map([[account, to("one")]]));
-  assert.throws(() => account.enter(told("a", 2, "one"), change), Violation);
-  assert.throws(() => account.enter(told("a", 1, "other", sha256Of(bytesOf("one"))), change), Violation);
-  assert.throws(() => account.enter(told("a", 1, "one", sha256Of(bytesOf("other"))), change), Violation);
-  account.enter(told("a", 1, "one"), change);
-  assert.throws(() => account.learn([told("a", 2, "stranger")]), Violation);
+  assert.throws(() => account.enter(reported("a", 2, "one"), change), Violation);
+  assert.throws(() => account.enter(reported("a", 1, "other", sha256Of(bytesOf("one"))), change), Violation);
+  assert.throws(() => account.enter(reported("a", 1, "one", sha256Of(bytesOf("other"))), change), Violation);
+  account.enter(reported("a", 1, "one"), change);
+  assert.throws(() => account.learn([reported("a", 2, "stranger")]), Violation);
 });
 
 test("I5: a change without an answer may take effect before later ones or never, but not after it was given up", () => {
   const account = new Account("a");
   const open = new Change("open", new Map([[account, to("open")]]));
   account.leaveOpen(open);
-  account.learn([told("a", 1, "open")]);
+  account.learn([reported("a", 1, "open")]);
   assert(!account.isInDoubt);
   const late = new Change("late", new Map([[account, to("late")]]));
   account.leaveOpen(late);
@@ -60,11 +60,12 @@ test("I5: a change without an answer may take effect before later ones or never,
   assert(account.isInDoubt);
   account.giveUp(performance.now() + 600_000);
   assert(!account.isInDoubt);
-  assert.throws(() => account.learn([told("a", 2, "late")]), Violation);
+  assert.throws(() => account.learn([reported("a", 2, "late")]), Violation);
 });
 
 test("I17: a change without an answer that shows on one of its paths and not on the other is a violation", () => {
-  const [one, other] = [new Account("a"), new Account("b")];
+  const one = new Account("a");
+  const other = new Account("b");
   const open = new Change(
     "open",
     new Map([
@@ -73,12 +74,13 @@ test("I17: a change without an answer that shows on one of its paths and not on 
     ]),
   );
   for (const account of [one, other]) account.leaveOpen(open);
-  one.learn([told("a", 1, "open")]);
+  one.learn([reported("a", 1, "open")]);
   assert.throws(() => other.giveUp(performance.now() + 600_000), /I17/);
 });
 
 test("I2: the pieces of a content are found, and torn, mixed or truncated content is a violation", () => {
-  const [one, two] = [bytesOf("one"), bytesOf("two")];
+  const one = bytesOf("one");
+  const two = bytesOf("two");
   assert.deepEqual(piecesIn("a", Buffer.concat([one, two])), ["one", "two"]);
   for (const torn of [
     one.subarray(0, -1),
@@ -91,8 +93,8 @@ test("I2: the pieces of a content are found, and torn, mixed or truncated conten
 });
 
 test("a fold does not depend on the order or the number of its parts, and differs when a revision differs", () => {
-  const revisions = ["x", "y", "z"].map((id, at) => told("a", at + 1, id));
-  const fold = (some: readonly Told[]): Fold => {
+  const revisions = ["x", "y", "z"].map((id, at) => reported("a", at + 1, id));
+  const fold = (some: readonly Reported[]): Fold => {
     const folded = new Fold();
     for (const each of some) folded.add(each);
     return folded;
@@ -130,13 +132,16 @@ test("a store counts as flat when it swings, and packs that grow are not hidden 
 });
 
 test("the soak refuses a snapshot that is too old, too new, or has half of a transaction", () => {
-  const historyOf = (path: string): Told[] =>
-    [told(path, 1, `${path}1`), told(path, 2, "both"), told(path, 3, `${path}3`, ""), told(path, 4, `${path}4`)].map(
-      (each) => ({ ...each, timeMs: each.revision }),
-    );
+  const historyOf = (path: string): Reported[] =>
+    [
+      reported(path, 1, `${path}1`),
+      reported(path, 2, "both"),
+      reported(path, 3, `${path}3`, ""),
+      reported(path, 4, `${path}4`),
+    ].map((each) => ({ ...each, timeMs: each.revision }));
   const compare = (revisions: { a?: number; b?: number }, floor: number, madeMs: number): void => {
     const files = new Map(Object.entries(revisions).map(([path, revision]) => [path, historyOf(path)[revision - 1]!]));
-    const picture = new Picture("s", files, new Map(Object.entries({ a: floor, b: floor })), madeMs);
+    const picture = new SnapshotRecord("s", files, new Map(Object.entries({ a: floor, b: floor })), madeMs);
     for (const path of ["a", "b"]) picture.compare(path, historyOf(path));
   };
   compare({ a: 1, b: 1 }, 1, 4);

@@ -17,7 +17,8 @@ import { connect } from "../support/world.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
-let [volume, redis] = ["", ""];
+let volume = "";
+let redis = "";
 let replica: Replica;
 let client: SafefileClient;
 
@@ -198,9 +199,9 @@ test("a schedule keeps restore points and its excludes, and a tree that is gone 
     "mkdir api build; touch main.c a.log keep.log api/b.log api/.env build/out; echo '*.log\n!keep.log\nbuild/' > ../ignored",
   );
   const schedule = ["capture", "up/app", "--every", "1s", "--keep-last", "2", "--exclude-from", `${volume}/up/ignored`];
-  const told = await run(0, ...schedule, "--exclude", ".env", "--exclude", "tpm");
-  assert.match(told, /".env" does not leave out up\/app\/api\/.env.*"\*\*\/.env"/);
-  assert.match(told, /"tpm" matches nothing/);
+  const reported = await run(0, ...schedule, "--exclude", ".env", "--exclude", "tpm");
+  assert.match(reported, /".env" does not leave out up\/app\/api\/.env.*"\*\*\/.env"/);
+  assert.match(reported, /"tpm" matches nothing/);
   const points = async () =>
     (await client.snapshots.list("up/app")).filter(({ role }) => role === SnapshotRole.RESTORE_POINT);
   const seen = new Set<string>();

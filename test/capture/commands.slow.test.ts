@@ -62,18 +62,18 @@ test("the first start, status, log and a dry run say that nothing is protected, 
 
 test("a capture says how much room it may need, protects all but a pipe, and is not repeated by its id", async () => {
   const args = ["capture", "--exclude", "tmp", "--request-id", "first", "--label", "by=test"];
-  const told = await run(0, ...args);
+  const reported = await run(0, ...args);
   assert.match(
-    told,
+    reported,
     /^at most \d+ entries to capture, in up to .* of space; a capture may use .*\nskipped +www\/pipe /,
   );
-  assert.match(told, /^captured the volume: 9 new, 0 changed, 0 deleted, 1 skipped; 10 entries examined$/m);
+  assert.match(reported, /^captured the volume: 9 new, 0 changed, 0 deleted, 1 skipped; 10 entries examined$/m);
   assert.match(await run(0, "status", "--check", "--exclude", "tmp"), /the volume is protected: 9 entries/);
   assert.equal(await hasRevisions("tmp/x"), false);
   assert.deepEqual((await client.revisions("docs/a.txt").next()).value?.labels, { by: "test" });
 
   shell("echo later > docs/late.txt");
-  assert.equal(await run(0, ...args), told);
+  assert.equal(await run(0, ...args), reported);
   assert.equal(await hasRevisions("docs/late.txt"), false);
   await assert.rejects(client.captures.start("docs", { requestId: "first" }), (error) =>
     isReason(error, "REQUEST_ID_REUSED"),
@@ -81,7 +81,7 @@ test("a capture says how much room it may need, protects all but a pipe, and is 
   const [only, ...others] = jsonLines(await run(0, "captures", "--json"));
   assert.deepEqual([only?.state, only?.entriesNew, others], ["succeeded", 9, []]);
   const id = String(only?.captureId);
-  assert.equal(await run(0, "watch-capture", id), told);
+  assert.equal(await run(0, "watch-capture", id), reported);
   assert.match(await run(0, "cancel-capture", id), /succeeded/);
   assert.equal((await client.captures.get(id)).problems[0]?.path, "www/pipe");
   await assert.rejects(client.captures.get("none"), (error) => isReason(error, "RECOVERY_CAPTURE"));
@@ -112,9 +112,9 @@ test("people get a bounded list, and an entry that cannot be captured is named a
   assert.equal(status.match(/^unprotected/gm)?.length, 20);
   assert.match(status, /^and 10 more, which --all lists$/m);
   assert.match(await run(7, "capture", "docs", "--dry-run"), /1 entry would be left out/);
-  const told = await run(7, "capture", "docs");
-  assert.match(told, /^left out +docs\/\.safefile has a path that /im);
-  assert.match(told, /captured part of docs: 30 new.*\n.*1 entry could not be captured/);
+  const reported = await run(7, "capture", "docs");
+  assert.match(reported, /^left out +docs\/\.safefile has a path that /im);
+  assert.match(reported, /captured part of docs: 30 new.*\n.*1 entry could not be captured/);
   await run(8, "status", "docs", "--check");
   await run(0, "capture", "docs", "--exclude", ".safefile");
 });

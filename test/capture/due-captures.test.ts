@@ -28,7 +28,7 @@ async function site(t: TestContext) {
   const store = new JobStore(volume, CAPTURES);
   const schedules = new ScheduleStore(store, async () => undefined);
   const state = {
-    steadyMs: 0,
+    monotonicMs: 0,
     started: 0,
     running: [] as PromiseWithResolvers<void>[],
     open: new Map<string, string>(),
@@ -45,7 +45,7 @@ async function site(t: TestContext) {
         volume,
         jobs: store,
         limits,
-        lookout: { capture },
+        captureGuard: { capture },
         restorePoints: { add: async () => undefined },
         warn: () => undefined,
       },
@@ -61,7 +61,7 @@ async function site(t: TestContext) {
         open: (key, { message }) => void (state.open.has(id + key) || state.open.set(id + key, message)),
         close: (key) => void state.open.delete(id + key),
       },
-      clocks: { wallMs: () => Date.now() + clock.aheadMs, steadyMs: () => state.steadyMs },
+      clocks: { wallMs: () => Date.now() + clock.aheadMs, monotonicMs: () => state.monotonicMs },
       onStarted: () => void state.started++,
     });
     return dueCaptures;
@@ -69,8 +69,8 @@ async function site(t: TestContext) {
   /** Lets time pass. Then all replicas look at once, and the answer is how many captures began. */
   const after = async (ms: number, ...replicas: DueCaptures[]): Promise<number> => {
     const before = state.started;
-    state.steadyMs += ms;
-    await Promise.all(replicas.map((each) => each.look()));
+    state.monotonicMs += ms;
+    await Promise.all(replicas.map((each) => each.poll()));
     return state.started - before;
   };
   const end = async (error?: Error): Promise<void> => {
@@ -126,7 +126,8 @@ for (const [what, aheadMs] of [
   test(`a clock that jumps ${what} neither hurries a schedule nor holds it up`, async (t) => {
     const { replica, after, end } = await site(t);
     const clock = { aheadMs: 0 };
-    const [right, wrong] = [replica("right"), replica("wrong", clock)];
+    const right = replica("right");
+    const wrong = replica("wrong", clock);
     assert.equal(await after(0, wrong), 1);
     await end();
     clock.aheadMs = aheadMs;
@@ -162,7 +163,8 @@ test("a scheduled capture that hangs is an incident in each replica, until it en
 
 test("a failing schedule is one incident, until a capture succeeds in any replica", async (t) => {
   const { directory, state, replica, after, end, set } = await site(t);
-  const [one, other] = [replica("one"), replica("other")];
+  const one = replica("one");
+  const other = replica("other");
   const messages = new Set<string>();
   for (let round = 0; round < 3; round++) {
     assert.equal(await after(INTERVAL_MS, one), 1);

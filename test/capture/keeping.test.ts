@@ -1,7 +1,7 @@
 /** Which of its own snapshots the service keeps, over times that no test can wait for. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withinLimit } from "../../services/capture/alarms/precautions.js";
+import { withinLimit } from "../../services/capture/alarms/provisional-snapshots.js";
 import { type Keep, keptBy } from "../../services/model/restore-points.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 

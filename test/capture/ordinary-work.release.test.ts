@@ -48,7 +48,8 @@ test("ordinary work of other programs raises no alarm, and damage after it does"
   const alarms = async () => (await collect(client.incidents())).filter(({ kind }) => kind === IncidentKind.ALARM);
   await client.captures.schedule("", INTERVAL_MS, { keep: KEEP });
   const captures = new Map<string, bigint>();
-  let [step, snapshotsMax] = [0, 0];
+  let step = 0;
+  let snapshotsMax = 0;
   for (const untilMs = performance.now() + WORK_MS; performance.now() < untilMs; step++) {
     await shell(`for l in {a..e}; do echo $STEP >> logs/$l; done; ${WORK[step % WORK.length]}`, step);
     await sleep(STEP_MS);

@@ -68,7 +68,8 @@ test("a capture is its caller's, and is cancelled through any replica", async ()
 
 test("a reader sees status and schedules, and neither captures nor schedules", async () => {
   shell("mkdir top/scheduled");
-  const [reader, root] = [as("reader"), as("root")];
+  const reader = as("reader");
+  const root = as("root");
   assert.equal((await collect(reader.captures.status("top"))).at(-1)?.event.case, "summary");
   await assert.rejects(collect(reader.captures.status("")), refusal("PERMISSION_DENIED"));
   await assert.rejects(reader.captures.start("top"), refusal("PERMISSION_DENIED"));

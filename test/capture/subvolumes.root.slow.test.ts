@@ -8,7 +8,7 @@ import { safefile } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
-import { plant } from "./engine/scene.js";
+import { plant } from "./engine/fixture.js";
 
 test("the snapshots of snapper are skipped, and no path leads into them", { skip: whyNoDisk("btrfs") }, async (t) => {
   const cleanup = Cleanup.of(t);

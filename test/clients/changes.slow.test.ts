@@ -283,10 +283,8 @@ test("every kind of change is repeated with the same request id while the servic
 test("a dry run under a name that the call does not have is refused, and is no real change", async () => {
   const { client } = world;
   await client.write("rehearsed", bytes("kept"));
-  const [dryRun, validateOnly] = [
-    { dryRun: true, volume: "" },
-    { validateOnly: true, volume: "" },
-  ];
+  const dryRun = { dryRun: true, volume: "" };
+  const validateOnly = { validateOnly: true, volume: "" };
   for (const call of [
     () => client.remove("rehearsed", dryRun),
     () => client.upload("rehearsed", bytes("lost"), dryRun),

@@ -9,7 +9,7 @@ import { after, type TestContext, test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { FileType } from "@safefile/client";
 import { writeTar } from "../../services/restore/tar/tar-writer.js";
-import { plant } from "../capture/engine/scene.js";
+import { plant } from "../capture/engine/fixture.js";
 import { flip, stored } from "../integrity/verify/store.js";
 import { eventsOf } from "../monitoring/audit/events.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -75,7 +75,8 @@ test("on FUSE, which syncfs does not reach, each file is flushed before it gets 
     t.mock.restoreAll();
     syncBuiltinESMExports();
   });
-  const [EXT4, FUSE] = [0xef53, 0x65735546];
+  const EXT4 = 0xef53;
+  const FUSE = 0x65735546;
   for (type of [EXT4, FUSE]) {
     assert.equal((await get("fuse", `${dir}/${type}`)).code, 0);
     assert.deepEqual(flushed.sort(), type === FUSE ? ["a", "sub/b"] : []);
@@ -89,8 +90,8 @@ test("I18: a damaged content fails only its file, and leaves the local one", asy
   flip(stored(volume, `objects/*/${damaged.operationId}.*`)[0]!, 5);
   plant(`${dir}/d`, { b: "older" });
   const { code, stdout } = await get("d", `${dir}/d`, "--as-of-operation", operationId, "--json");
-  const told = jsonLines(stdout).map(({ path, state, files }) => (path ? `${path} ${state}` : files));
-  assert.deepEqual([code, told.sort()], [1, [3, "d/a read", "d/b failed", "d/c read"]]);
+  const reported = jsonLines(stdout).map(({ path, state, files }) => (path ? `${path} ${state}` : files));
+  assert.deepEqual([code, reported.sort()], [1, [3, "d/a read", "d/b failed", "d/c read"]]);
   assert.deepEqual([namesIn(`${dir}/d`), fs.readFileSync(`${dir}/d/b`, "utf8")], [["a", "b", "c"], "older"]);
 });
 
@@ -108,7 +109,8 @@ test("the listing adds what an export leaves out, and reads no file again", asyn
 
 test("without a program that flushes all at once each file is flushed, and a failed flush replaces nothing", async (t) => {
   plant(`${volume}/f`, { a: "new" });
-  const [bin, { PATH }] = [await tempDir(cleanup), process.env];
+  const bin = await tempDir(cleanup);
+  const { PATH } = process.env;
   t.after(() => Object.assign(process.env, { PATH }));
   process.env.PATH = bin;
   assert.equal((await get("f", `${dir}/f`)).code, 0);
@@ -135,7 +137,8 @@ test("a flush that fails beside the transfer fails the command, though the last 
 
 /** Gets the tree `t` from a server whose export has one file with the bytes "wrong" and the digest of "right". */
 async function fromFake(t: TestContext, path: string) {
-  const [fake, local] = [await FakeServer.start(Cleanup.of(t)), await tempDir(cleanup)];
+  const fake = await FakeServer.start(Cleanup.of(t));
+  const local = await tempDir(cleanup);
   fake.put("t/a", "right");
   const sha256 = createHash("sha256").update("right").digest();
   const attributes = { mode: 0o644, owner: { uid: 0, gid: 0 }, mtimeNs: 0n, xattrs: {}, sizeBytes: 5, sha256 };
@@ -157,7 +160,8 @@ test("I9: a file that does not match its digest in the stream is read by itself"
 });
 
 test("a directory whose ACL stays unknown gets a narrower mode, and is counted", async (t) => {
-  const [fake, local] = [await FakeServer.start(Cleanup.of(t)), await tempDir(cleanup)];
+  const fake = await FakeServer.start(Cleanup.of(t));
+  const local = await tempDir(cleanup);
   const directory = { path: "t/d", type: FileType.DIRECTORY, mode: 0o750 };
   fake.plant("StatFile", (_call, reply) => reply(null, { resolution: {} }));
   for (const _ of ["t", "t/d"])

@@ -31,7 +31,9 @@ function write(file: string, text = "text"): string {
 const filesIn = (tree: string) => fs.globSync("**/*.*", { cwd: `${volume}/${tree}` }).sort();
 
 const fcntl = libc.func("int fcntl(int fd, int command, int argument)");
-const [F_SETLEASE, F_GETLEASE, F_WRLCK] = [1024, 1025, 1];
+const F_SETLEASE = 1024;
+const F_GETLEASE = 1025;
+const F_WRLCK = 1;
 process.on("SIGIO", () => undefined);
 
 test("a file under a kernel lease is waited for, with the writes that its holder has cached", async () => {
@@ -84,7 +86,7 @@ test("each call tells a program of foreign excludes, and a restore spares what t
   const exported = await client.exportTree("app", { exclude });
   exported.cancel();
   const status = (await collect(client.captures.status("app", { exclude }))).at(-1)?.event;
-  const told = [
+  const reported = [
     exported.excludeWarnings,
     status?.case === "summary" ? status.value.excludeWarnings : [],
     (await client.captures.run("app", { exclude })).excludeWarnings,
@@ -100,8 +102,11 @@ test("each call tells a program of foreign excludes, and a restore spares what t
   });
   await assert.rejects(client.waitForRestore(started.restoreId));
   assert.deepEqual(filesIn("app"), [...kept, "index.html"].sort());
-  told.push(started.restore!.warnings, (await client.captures.schedule("app", 3_600_000, { exclude })).excludeWarnings);
-  for (const warnings of told) assert.match(warnings.join("\n"), /^.*write \/uploads.\n.*braces.*\n.*rsync.*$/);
+  reported.push(
+    started.restore!.warnings,
+    (await client.captures.schedule("app", 3_600_000, { exclude })).excludeWarnings,
+  );
+  for (const warnings of reported) assert.match(warnings.join("\n"), /^.*write \/uploads.\n.*braces.*\n.*rsync.*$/);
   assert.match((await client.captures.checkExcludes("", exclude)).join(), /braces.*write "\/app\/uploads"/);
 });
 

@@ -15,7 +15,8 @@ const CONTENT_RULES = { rules: [{ name: "json", paths: ["**/*.json"], format: "j
 test("agents search and change trees", { timeout: 600_000 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const [guarded, home] = await Promise.all([Guarded.prepare(cleanup, POLICY, { bot: [] }), tempDir(cleanup)]);
-  const [tokenFile, contentRulesFile] = [path.join(home, "token"), path.join(home, "rules.yaml")];
+  const tokenFile = path.join(home, "token");
+  const contentRulesFile = path.join(home, "rules.yaml");
   await Promise.all([writeFile(tokenFile, "bot"), writeFile(contentRulesFile, JSON.stringify(CONTENT_RULES))]);
   const { address } = await guarded.start({ contentRulesFile });
   const start = (name: string) => agentAt({ cleanup, address }, ["--agent", name, "--token-file", tokenFile]);

@@ -36,8 +36,8 @@ test("two agents on one volume, one for each generation of the protocol", { time
     assert.match(await one.refusal("patch", { ...replace("w", "one", "lost"), etag }), /changed since/);
     assert.match(await one.refusal("patch", { ...replace("w", "one", "lost"), eTag: etag }), /eTag/);
     const now = await one.call("read", { path: "w" });
-    const told = [patched, stale, blind, await one.call("history", { path: "w" }), await one.call("list", {})];
-    assert.ok(!JSON.stringify(told).includes(now.etag));
+    const reported = [patched, stale, blind, await one.call("history", { path: "w" }), await one.call("list", {})];
+    assert.ok(!JSON.stringify(reported).includes(now.etag));
     await one.call("write", { path: "w", text: `${now.text} three`, etag: now.etag });
     assert.equal(await text("w"), "one two three");
   });

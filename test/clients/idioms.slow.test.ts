@@ -149,7 +149,9 @@ test("a job that is started inside withLock waits for the lock, and goes on afte
 });
 
 test("other tasks and clients do not get the lock, and an error names the client's own", async () => {
-  const [inside, tried, left] = [Promise.withResolvers<string>(), Promise.withResolvers(), Promise.withResolvers()];
+  const inside = Promise.withResolvers<string>();
+  const tried = Promise.withResolvers();
+  const left = Promise.withResolvers();
   let straggler: Promise<unknown> | undefined;
   const working = client.locks.withLock("mine", async ({ lockId }) => {
     straggler = left.promise.then(() => client.write("mine", "later", NOW));
@@ -185,7 +187,8 @@ test("once its lock is broken, the work changes nothing, whatever the lock cover
 });
 
 test("fromEnvironment follows the rules of the command", async () => {
-  const [home, fake] = [await tempDir(cleanup), await FakeServer.start(cleanup)];
+  const home = await tempDir(cleanup);
+  const fake = await FakeServer.start(cleanup);
   fake.put("a", "1");
   await mkdir(`${home}/safefile`);
   await writeFile(`${home}/safefile/token`, "secret\n");

@@ -17,7 +17,8 @@ export async function runHere(
   env: Readonly<Record<string, string>>,
   signal: AbortSignal = NEVER,
 ) {
-  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  const stdout = new PassThrough();
+  const stderr = new PassThrough();
   const printed = Promise.all([text(stdout), text(stderr)]);
   const code = await runCommand(args, { stdout, stderr, env, signal, now });
   stdout.end();

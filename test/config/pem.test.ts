@@ -10,7 +10,8 @@ import { Cleanup } from "../support/cleanup.js";
 const cleanup = new Cleanup();
 after(() => cleanup.end());
 const authority = new Authority(cleanup);
-const [own, other] = [authority.issueForServer(), authority.issueForServer()];
+const own = authority.issueForServer();
+const other = authority.issueForServer();
 
 const read = (cert: string, key: string) => readPair(readNamed, ["tlsCertFile", cert], ["tlsKeyFile", key]);
 const refused = (problem: RegExp) => (error: unknown) => error instanceof NamedFileError && problem.test(error.message);

@@ -21,7 +21,8 @@ test("the webhook, the keys of an issuer and telemetry go through the proxy", as
   const proxy = await EnvironmentProxy.start(Cleanup.of(t));
   Object.assign(process.env, proxy.env, { grpc_proxy: "", http_proxy: "", https_proxy: "" });
   const url = new URL(namedLocally(t, proxy.env.HTTP_PROXY!));
-  const [secure, tunnel] = [`https://${url.host}/`, `CONNECT ${url.host} HTTP/1.1`];
+  const secure = `https://${url.host}/`;
+  const tunnel = `CONNECT ${url.host} HTTP/1.1`;
   const files = { open: async () => ({ value: [] }) } as unknown as NamedFiles;
   for (const webhookUrl of [url.href, secure])
     assert(await (await Endpoint.open({ webhookUrl, webhookSecretFile: "secret" }, files))?.send("id", "{}"));

@@ -12,7 +12,7 @@ import {
 import { StatusSchema } from "#rpc/status_pb.js";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
-import { encodeHeader, FrameType } from "../../services/storage/journal/frame.js";
+import { encodeFrameHeader, FrameType } from "../../services/storage/journal/frame.js";
 import { encodeOperation } from "../../services/storage/journal/record.js";
 import { bytesOf } from "./match.js";
 
@@ -56,7 +56,7 @@ function frame(): Buffer {
       },
     ],
   });
-  const header = encodeHeader(
+  const header = encodeFrameHeader(
     { type: FrameType.operation, sequence: 4711, durableSequence: 4709, payload },
     INCARNATION,
   );

@@ -104,7 +104,8 @@ describe("behind nginx", { skip: !ALL_REQUIRED && whyNoNginx, timeout: SUITE_MS_
           "watch",
           await startNginx(Cleanup.of(t), MANUAL_SETTINGS, authority, [replica, replica]),
         );
-        const [path, handle] = [`${name}/watched`, "w"];
+        const path = `${name}/watched`;
+        const handle = "w";
         await call("watch", { path, handle });
         relay.breakAll();
         await call("write", { path, content: { text: "x" } });

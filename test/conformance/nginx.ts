@@ -41,7 +41,8 @@ export async function startNginx(
     .replace(/\S+\/ca\.pem/, authority.ca);
   if (!site.includes(address)) throw new Error("the manual has no line `listen 443`");
   const scratch = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`);
-  const [file, pidFile] = [path.join(directory, "nginx.conf"), path.join(directory, "nginx.pid")];
+  const file = path.join(directory, "nginx.conf");
+  const pidFile = path.join(directory, "nginx.pid");
   const main = `daemon off; master_process off; pid ${pidFile}; events { worker_connections 1024; }`;
   writeFileSync(file, `${main}\nhttp { access_log off; ${scratch.join(" ")}\n${site}}\n`);
   const child = spawn(NGINX!, ["-p", directory, "-c", file, "-e", "stderr"], { stdio: ["ignore", "ignore", "pipe"] });

@@ -92,10 +92,8 @@ export function testSecure(clients: readonly Language[]): void {
       });
 
       test("an intermediate authority is trusted without its root, and its sibling is not", async () => {
-        const [issuing, sibling] = [
-          authority.intermediate(cleanup, "Issuing"),
-          authority.intermediate(cleanup, "Other"),
-        ];
+        const issuing = authority.intermediate(cleanup, "Issuing");
+        const sibling = authority.intermediate(cleanup, "Other");
         const server = await FakeServer.start(cleanup, serverCredentials(issuing, SERVER_NAME));
         server.put("a", "1");
         const trusting = await open("intermediate", { addresses: [server.address], ca: issuing.ca });

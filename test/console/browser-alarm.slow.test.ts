@@ -95,13 +95,13 @@ test("after damage by another program, a person", { skip: whyNoBrowser, timeout:
     await tab.sees("Nothing.", finding("Unprotected"));
     await tab.inspect("overview", "light", "phone");
 
-    const told = await status("ops", "--check");
-    assert.equal(told.code, 0, "released scripts take only the comparison from the exit code");
+    const reported = await status("ops", "--check");
+    assert.equal(reported.code, 0, "released scripts take only the comparison from the exit code");
     assert.match(
-      told.stdout,
+      reported.stdout,
       /^ALARM +Other programs have deleted 32 .*\n.*`safefile restore share --tree --snapshot/m,
     );
-    assert.match(told.stdout, /has an open alarm: .*, none differs from its history$/m);
+    assert.match(reported.stdout, /has an open alarm: .*, none differs from its history$/m);
     const end = jsonLines((await status("ops", "--json")).stdout).at(-1)!;
     const paths = (list: unknown) => (list as { path: string }[]).map((each) => each.path);
     assert.deepEqual(

@@ -41,7 +41,8 @@ test("in the history of a tree, a person", { skip: whyNoBrowser, timeout: 600_00
     await tab.follow("Files");
     await tab.follow("Operations");
     await tab.sees(/^Live$/);
-    const [gateway, runbook] = [await onVolume(GATEWAY), "good docs/runbook.md\nRestart the gateway first.\n"];
+    const gateway = await onVolume(GATEWAY);
+    const runbook = "good docs/runbook.md\nRestart the gateway first.\n";
     await deploy.transaction(
       (tx) =>
         tx.write(GATEWAY, Buffer.from(gateway.replace("30s", "3s"))).write("docs/runbook.md", Buffer.from(runbook)),

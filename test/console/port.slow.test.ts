@@ -71,7 +71,8 @@ test("the console's port", async (t) => {
     };
     return createClient(service, createGrpcWebTransport({ baseUrl: url, fetch }));
   };
-  const [files, recovery] = [clientOf(FileOpsService), clientOf(RecoveryService)];
+  const files = clientOf(FileOpsService);
+  const recovery = clientOf(RecoveryService);
   for (const text of ["one", "two"]) await ops.write("docs/a", Buffer.from(text));
 
   await t.test("serves its own small files under a strict policy, and no others", async () => {

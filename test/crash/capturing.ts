@@ -16,7 +16,9 @@ const SIZES = [200, 5_000, 100_000];
 const names = (kind: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${TREE}/${kind}/${at}`);
 /** Only the service writes the first kind, only another program the second, and both write the third in turn. */
-const [OWN, OUTSIDE, MIXED] = [names("own", 4), names("outside", 12), names("mixed", 3)];
+const OWN = names("own", 4);
+const OUTSIDE = names("outside", 12);
+const MIXED = names("mixed", 3);
 /** The paths above are hot most of the time. These begin cold, and change once more a few rounds later. */
 const freshOf = (round: number): string => `${TREE}/fresh/${round}`;
 const FRESH_ROUNDS = 4;
@@ -71,7 +73,8 @@ export class Capturing {
     };
     const write = (by: Caller, file: string) =>
       this.ledger.write(by, { path: file, name: this.next(), sizeBytes: sizeOf(file) });
-    const [first, second] = [caller(0), caller(1)];
+    const first = caller(0);
+    const second = caller(1);
     await Promise.all([
       repeat(this.writerPauseMs, (round) => write(first, OWN[round % OWN.length]!)),
       repeat(this.writerPauseMs / 2, (round) => this.writeOutside(OUTSIDE[round % OUTSIDE.length]!, round % 5 < 3)),
@@ -95,7 +98,8 @@ export class Capturing {
   }
 
   private async writeOutside(file: string, isInPlace: boolean): Promise<void> {
-    const [name, bytes] = [path.join(this.root, file), contentOf(this.next(), sizeOf(file))];
+    const name = path.join(this.root, file);
+    const bytes = contentOf(this.next(), sizeOf(file));
     // A GlusterFS client may open the file that the last rename has replaced, and tells so only at the write.
     if (isInPlace && (await unless(["ESTALE", "ENOENT"], overwrite(name, bytes)))) return;
     const draft = path.join(this.root, `draft-${nameIn(bytes)}`);

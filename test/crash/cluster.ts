@@ -10,7 +10,7 @@ const SETTINGS = { heartbeatMs: 250, incarnationDeadMs: 20_000, leaseMs: 1_000, 
 /** Callers that load a small machine leave little time for a replica that starts. */
 const READY_MS_MAX = 90_000 * Number(process.env.SLOWNESS || 1);
 
-const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${new URL("./lane-counter.js", import.meta.url)}`;
+const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${new URL("./fast-path-counter.js", import.meta.url)}`;
 
 export interface Running {
   readonly replica: Replica;
@@ -18,7 +18,7 @@ export interface Running {
 }
 
 /** Where a replica runs. */
-export interface Place {
+export interface Placement {
   /** The directory where it sees the volume. */
   readonly volume: string;
   /** The beginning of the command that runs it. */
@@ -37,7 +37,7 @@ export class Cluster {
     readonly redis: Redis,
     private readonly config: Readonly<Record<string, unknown>>,
     /** Replicas take these places in turn. */
-    private readonly places: readonly Place[],
+    private readonly places: readonly Placement[],
   ) {}
 
   /** Starts replicas over a new volume, or over the given directory or places. */
@@ -45,7 +45,7 @@ export class Cluster {
     cleanup: Cleanup,
     replicas: number,
     config: Readonly<Record<string, unknown>> = {},
-    where?: string | readonly Place[],
+    where?: string | readonly Placement[],
   ): Promise<Cluster> {
     const places = typeof where === "object" ? where : [{ volume: where ?? (await tempVolume(cleanup)) }];
     const redis = await startRedis({ cleanup, socket: places[0]?.sockets?.redis });
@@ -59,8 +59,8 @@ export class Cluster {
     return this.placeOf(0).volume;
   }
 
-  private placeOf(at: number): Place {
-    return this.places[at % this.places.length] as Place;
+  private placeOf(at: number): Placement {
+    return this.places[at % this.places.length] as Placement;
   }
 
   get clients(): readonly SafefileClient[] {
@@ -68,7 +68,7 @@ export class Cluster {
   }
 
   /** How many changes the lane's thread has finished at least, in all replicas so far. */
-  get onLane(): number {
+  get onFastPath(): number {
     const countOf = (replica: Replica) => Number([...replica.logs().matchAll(/"onLane":(\d+)/g)].at(-1)?.[1] ?? 0);
     return this.started.reduce((sum, replica) => sum + countOf(replica), 0);
   }

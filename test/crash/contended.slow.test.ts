@@ -72,7 +72,9 @@ test(`I3: ${COMMITS} contended commits by ${WRITERS} processes without any locks
     await client.write(path, contentOf("0:first:0", SIZE_BYTES));
   }
   const answers: Record<string, number> = {};
-  let [commits, resolved, left] = [0, 0, WRITERS];
+  let commits = 0;
+  let resolved = 0;
+  let left = WRITERS;
   const full = Promise.withResolvers<void>();
   const ended = Promise.withResolvers<void>();
   const writers = Array.from({ length: WRITERS }, (_, at): ChildProcess => {

@@ -87,9 +87,9 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
   assert(client);
   const { revisions } = await ledger.check(client);
   assert(looks > ROUNDS && ledger.committed > ROUNDS * 10);
-  assert(cluster.onLane > ledger.committed / 4, `only ${cluster.onLane} changes went through the lane`);
+  assert(cluster.onFastPath > ledger.committed / 4, `only ${cluster.onFastPath} changes went through the lane`);
   t.diagnostic(
-    `${ROUNDS} kills, ${ledger.entries.length} writes, ${ledger.committed} acknowledged, ${cluster.onLane} on the lane, ${revisions} revisions read back, ` +
+    `${ROUNDS} kills, ${ledger.entries.length} writes, ${ledger.committed} acknowledged, ${cluster.onFastPath} on the lane, ${revisions} revisions read back, ` +
       `${resting.warmed} times cold and hot again, ${looks} looks at live files, answers: ${JSON.stringify(Object.fromEntries(ledger.reasons))}`,
   );
 });

@@ -6,7 +6,7 @@ import { batonDirectory } from "../../services/storage/protocol/baton.js";
 import { codeOf } from "../../services/volume/volume.js";
 
 const SLOWNESS = Number(process.env.SLOWNESS || 1);
-const LOOK_MS = 20 * SLOWNESS;
+const POLL_MS = 20 * SLOWNESS;
 /** A killed replica of another host holds the barrier until it is declared dead. */
 const COLD_MS_MAX = 90_000 * SLOWNESS;
 
@@ -35,7 +35,7 @@ export class Resting {
 
   async run(until: AbortSignal): Promise<void> {
     const waitFor = async (isOver: () => Promise<boolean>): Promise<void> => {
-      while (!until.aborted && !(await isOver())) await sleep(LOOK_MS);
+      while (!until.aborted && !(await isOver())) await sleep(POLL_MS);
     };
     for (let rest = 0; !until.aborted; rest++) {
       const path = this.paths[Math.floor(Math.random() * this.paths.length)] as string;
@@ -62,7 +62,7 @@ export class Resting {
     for (
       const endMs = performance.now() + COLD_MS_MAX + backlogMs;
       this.warmed <= before && !until?.aborted;
-      await sleep(LOOK_MS)
+      await sleep(POLL_MS)
     )
       assert(
         performance.now() < endMs,

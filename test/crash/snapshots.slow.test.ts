@@ -16,7 +16,10 @@ import { tempVolume } from "../support/volume.js";
 
 const SNAPSHOTS = Number(process.env.SAFEFILE_TEST_SNAPSHOTS ?? 6);
 const SNAPSHOTS_PER_KILL = Math.min(10, SNAPSHOTS);
-const [ACCOUNTS, BALANCE, BANKERS, INDEXERS] = [6, 100, 2, 2];
+const ACCOUNTS = 6;
+const BALANCE = 100;
+const BANKERS = 2;
+const INDEXERS = 2;
 /** Compaction and retention run beside the snapshots. */
 const CONFIG = { heartbeatMs: 250, incarnationDeadMs: 20_000, leaseMs: 2_000, compactMs: 2_000 };
 const PAUSE_MS = 10;

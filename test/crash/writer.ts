@@ -15,7 +15,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
 import type { Volume } from "../../services/volume/volume.js";
-import { freeHold } from "../locks/leases/wish.js";
+import { freeHold } from "../locks/leases/lease-request.js";
 import { contentOf, nameIn } from "./content.js";
 
 /** One in this many calls is delayed, for at most STALL_MS_MAX: longer than the other processes need for a change. */

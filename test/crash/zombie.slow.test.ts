@@ -44,7 +44,7 @@ test(`I3: in ${ROUNDS} rounds a replica stopped for longer than its lease never 
     stop.abort();
     // The second replica reads the files and writes on top of them. The stopped one must never overwrite these
     // revisions.
-    const told = await Promise.all(
+    const reported = await Promise.all(
       TARGETS.map(async (target) => {
         const { etag } = await rival.client.stat(target);
         const caller = new Caller(() => [rival.client], 0);
@@ -58,7 +58,7 @@ test(`I3: in ${ROUNDS} rounds a replica stopped for longer than its lease never 
     // The stopped writers carry an etag from before. None of their revisions may come after that of the second replica.
     for (const [at, target] of TARGETS.entries()) {
       const head: number = Number((await rival.client.stat(target)).revision);
-      assert.equal(head, told[at], "a zombie published over a revision it was not based on");
+      assert.equal(head, reported[at], "a zombie published over a revision it was not based on");
     }
     if ((ledger.reasons.get("LOCK_FENCED") ?? 0) > fenced) fencedRounds += 1;
   }

@@ -5,7 +5,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { capture, plant, SCANNERS, statusOf } from "../capture/engine/scene.js";
+import { capture, plant, SCANNERS, statusOf } from "../capture/engine/fixture.js";
 import { Capturing } from "../crash/capturing.js";
 import { Cluster } from "../crash/cluster.js";
 import { RETIRING } from "../crash/resting.js";

@@ -85,7 +85,7 @@ test("I5/I6: any errno at any stage leaves a change completely made or not made,
   cleanup.defer(() => victim?.end());
   const operations = chosen().filter(({ name }) => CHANGES.includes(name));
   const calls = new Map<string, readonly Call[]>();
-  const told = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
+  const reported = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
   let points = 0;
   const run = async (operation: (typeof operations)[number], fault: Fault) => {
     victim ??= await site.victim();
@@ -104,8 +104,8 @@ test("I5/I6: any errno at any stage leaves a change completely made or not made,
     const operation = operations[at % operations.length] as (typeof operations)[number];
     const { length } = calls.get(operation.name) ?? [];
     const result = await run(operation, failing(code, 1 + ((at * STEP) % length), false));
-    if (result.hit) told[result.told] += 1;
+    if (result.hit) reported[result.told] += 1;
   }
-  t.diagnostic(`callers were told ${JSON.stringify(told)}`);
-  assert(told.NOT_COMMITTED > 20 && told.COMMITTED > 5, "too few of them happened");
+  t.diagnostic(`callers were told ${JSON.stringify(reported)}`);
+  assert(reported.NOT_COMMITTED > 20 && reported.COMMITTED > 5, "too few of them happened");
 });

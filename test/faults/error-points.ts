@@ -10,11 +10,11 @@ import { Site, type Victim } from "./site.js";
 const COUNTED = { at: Number.POSITIVE_INFINITY, do: "count" } as const;
 /** One in this many points is run. A prime number, so that the sample meets every call and every error of the table. */
 const SAMPLE = 29;
-const LANES = 2;
+const FAST_PATHS = 2;
 const ROUNDS_MAX = 5;
 
 export function testErrorPoints(tier: Tier): void {
-  describe("an error at every call", { concurrency: LANES, timeout: 4 * OPERATION_MS_MAX }, () => {
+  describe("an error at every call", { concurrency: FAST_PATHS, timeout: 4 * OPERATION_MS_MAX }, () => {
     for (const operation of chosen(tier)) {
       const at = OPERATIONS.indexOf(operation);
       test(`I5/I6/I10/I11: ${operation.name}, with each error at ${isEverything ? "every one" : "a sample"} of its file-system calls`, {
@@ -43,17 +43,18 @@ export function testErrorPoints(tier: Tier): void {
             ? errorsAt(calls).filter((fault) => isWanted(fault, calls))
             : sampleOf(errorsAt(calls), SAMPLE, at);
           assert(faults.length > 0, "there is no such point");
-          const told = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
-          let [missed, left] = [0, 0];
+          const reported = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
+          let missed = 0;
+          let left = 0;
           for (const fault of faults) {
             const result = await run(fault, calls);
             if (!result.hit) missed += 1;
             else {
-              told[result.told] += 1;
+              reported[result.told] += 1;
               if (!result.lives) left += 1;
             }
           }
-          const counts = `${faults.length - missed} errors, callers were told ${JSON.stringify(told)}`;
+          const counts = `${faults.length - missed} errors, callers were told ${JSON.stringify(reported)}`;
           t.diagnostic(`${calls.length} calls, ${counts}, ${left} times the replica left`);
           // Some calls are made by some changes only: for the directory of an object, or for the next zeros of the journal.
           if (missed * 4 <= faults.length) return;

@@ -46,10 +46,10 @@ export interface State {
   /** How often the fault happened. */
   readonly hits: number;
   /** How many changes the lane's thread has finished since the process began. */
-  readonly onLane: number;
+  readonly onFastPath: number;
 }
 
-const ROOM = ["open", "write", "writev", "mkdir", "link", "symlink", "rename", "copyFile"];
+const SPACE = ["open", "write", "writev", "mkdir", "link", "symlink", "rename", "copyFile"];
 const FLUSHES = ["fdatasync", "fsync", "close"];
 const WRITES = ["write", "writev", "ftruncate", "copyFile"];
 /** The error of a repeated request after the first one was carried out and its reply was lost. */
@@ -82,7 +82,7 @@ export function suits(fault: Fault, call: Call): boolean {
       return ["open", "readdir", "copyFile"].includes(call.name);
     case "ENOSPC":
     case "EDQUOT":
-      return call.changes && ROOM.includes(call.name);
+      return call.changes && SPACE.includes(call.name);
     case "EROFS":
       return call.changes;
     case "ENOENT":

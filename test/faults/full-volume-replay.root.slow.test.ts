@@ -41,7 +41,7 @@ async function untilTrue(what: string, holds: () => boolean | Promise<boolean>):
     assert(performance.now() < untilMs, what);
 }
 
-interface Scene {
+interface Fixture {
   readonly disk: SmallDisk;
   readonly client: SafefileClient;
   holds(name: string): Buffer | undefined;
@@ -49,7 +49,7 @@ interface Scene {
 }
 
 /** A disk whose power failed right after a replica had written `change`. */
-async function afterCut(t: TestContext, change: (client: SafefileClient) => Promise<unknown>): Promise<Scene> {
+async function afterCut(t: TestContext, change: (client: SafefileClient) => Promise<unknown>): Promise<Fixture> {
   const cleanup = Cleanup.of(t);
   const disk = SmallDisk.make(cleanup, "ext4", { mount: LAZY });
   const redis: Redis = await startRedis({ cleanup });

@@ -78,18 +78,22 @@ async function checkReads(client: SafefileClient): Promise<void> {
 }
 
 /** A volume that can be filled up. */
-interface Ground {
+interface Environment {
   readonly live: string;
   fill(): void;
   empty(): void;
 }
 
-async function checkFull(t: TestContext, fileSystem: FileSystem, lay: (cleanup: Cleanup) => Ground): Promise<void> {
+async function checkFull(
+  t: TestContext,
+  fileSystem: FileSystem,
+  lay: (cleanup: Cleanup) => Environment,
+): Promise<void> {
   const missing = whyNoDisk(fileSystem);
   if (missing) return t.skip(missing);
   const cleanup = Cleanup.of(t);
-  const ground = lay(cleanup);
-  const { live: volume } = ground;
+  const environment = lay(cleanup);
+  const { live: volume } = environment;
   const redis = await startRedis({ cleanup });
   const serve = async (): Promise<{ replica: Replica; client: SafefileClient }> => {
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], readyMsMax: 60_000 });
@@ -102,19 +106,19 @@ async function checkFull(t: TestContext, fileSystem: FileSystem, lay: (cleanup: 
   for (const file of ["kept", "untouched", ...files, "tree-0/in/f", "tree-1/in/f", "tree-2/in/f"])
     await first.client.write(file, SMALL);
   for (const round of [0, 1, 2]) await first.client.write(`large-${round}`, LARGE);
-  ground.fill();
+  environment.fill();
   await checkReads(first.client);
   t.diagnostic(`made: ${await checkChanges(first.client, volume, 0)}`);
   await checkReads(first.client);
 
   await first.replica.kill();
-  ground.fill();
+  environment.fill();
   const second = await serve();
   await checkReads(second.client);
   t.diagnostic(`made after a kill: ${await checkChanges(second.client, volume, 1)}`);
   await checkReads(second.client);
 
-  ground.empty();
+  environment.empty();
   const untilMs = performance.now() + NOTICED_MS;
   for (let isMade = false; !isMade; await sleep(100)) {
     isMade = await second.client.write("again", SMALL).then(
@@ -128,7 +132,7 @@ async function checkFull(t: TestContext, fileSystem: FileSystem, lay: (cleanup: 
   assert.equal((await checkChanges(second.client, volume, 2)).length, 8);
 }
 
-const disk = (made: SmallDisk, what: "blocks" | "inodes"): Ground => ({
+const disk = (made: SmallDisk, what: "blocks" | "inodes"): Environment => ({
   live: made.live,
   fill: () => made.fill(what),
   empty: () => made.empty(),

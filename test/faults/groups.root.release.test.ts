@@ -23,7 +23,7 @@ const SAMPLE = 17;
 
 /** The changes of one file, and what their callers were told. */
 class Crowd {
-  private told: (string | undefined)[] = [];
+  private reported: (string | undefined)[] = [];
 
   constructor(
     private readonly kind: (typeof KINDS)[number],
@@ -39,7 +39,7 @@ class Crowd {
   async send(client: SafefileClient, arm: () => Promise<void>): Promise<void> {
     await client.write(this.file, Buffer.from(this.kind.base));
     const outcomes = await behindLock(client, this.file, () => LINES.map((line) => this.change(client, line)), arm);
-    this.told = outcomes.map((each) => (each.status === "fulfilled" ? "COMMITTED" : each.reason.outcome));
+    this.reported = outcomes.map((each) => (each.status === "fulfilled" ? "COMMITTED" : each.reason.outcome));
   }
 
   /** Checks the history against the answers, and the file against the history. Returns the lines and their times. */
@@ -57,8 +57,8 @@ class Crowd {
     for (const [at, line] of LINES.entries()) {
       const count = changes.filter((each) => each.line === line).length;
       assert(count <= 1, `I5: ${line} is doubled`);
-      if (this.told[at] === "COMMITTED") assert.equal(count, 1, `I1: the acknowledged ${line} is lost`);
-      if (this.told[at] === "NOT_COMMITTED") assert.equal(count, 0, `I5: the refused ${line} appears`);
+      if (this.reported[at] === "COMMITTED") assert.equal(count, 1, `I1: the acknowledged ${line} is lost`);
+      if (this.reported[at] === "NOT_COMMITTED") assert.equal(count, 0, `I5: the refused ${line} appears`);
     }
     return changes;
   }
@@ -72,10 +72,10 @@ class Crowd {
       return sleep(20, undefined);
     };
     for (const line of LINES) while (!(await this.change(client, line).catch(failed)));
-    const told = this.told;
-    this.told = LINES.map(() => "COMMITTED");
+    const reported = this.reported;
+    this.reported = LINES.map(() => "COMMITTED");
     await this.check(client, root);
-    this.told = told;
+    this.reported = reported;
     // Only the revisions of a group share a time.
     return found.length > 1 && new Set(found.map(({ time }) => time)).size === 1;
   }

@@ -37,7 +37,8 @@ const KEPT = Buffer.from("bit for bit");
  * outside.
  */
 const OUTSIDE_BYTES = 300;
-const [open, close] = [promisify(fs.open), promisify(fs.close)];
+const open = promisify(fs.open);
+const close = promisify(fs.close);
 
 /** Puts into a directory what `operation` expects: files with a history, a mode and an extended attribute. */
 export async function prepare(site: Site, directory: string, operation: Operation): Promise<void> {

@@ -8,7 +8,7 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { isMainThread } from "node:worker_threads";
-import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
+import { fastPathCounts } from "../../services/storage/protocol/fast-path/counts.js";
 import { type Call, type Fault, type State, suits } from "./fault.js";
 import { Shared } from "./shared.js";
 
@@ -86,10 +86,10 @@ function answerOf(call: () => unknown): Answer {
 function decide(name: string, given: readonly unknown[]): Around | undefined {
   const at = shared.fault ? nameOf(given) : "";
   if (!at.startsWith(root)) return undefined;
-  return shared.decide((fault) => meddle(fault, name, at, given));
+  return shared.decide((fault) => interfere(fault, name, at, given));
 }
 
-function meddle(fault: Fault, name: string, at: string, given: readonly unknown[]): Around {
+function interfere(fault: Fault, name: string, at: string, given: readonly unknown[]): Around {
   const call: Call = {
     name,
     at: at.slice(root.length),
@@ -172,7 +172,7 @@ const server = createServer((connection) => {
   createInterface({ input: connection }).on("line", (line) => {
     const asked = JSON.parse(line) as { arm?: Fault; disarm?: true };
     if (asked.disarm) shared.disarm();
-    const state: State = { calls: shared.calls, hits: shared.hits, onLane: laneCounts.onThread };
+    const state: State = { calls: shared.calls, hits: shared.hits, onFastPath: fastPathCounts.onThread };
     if (asked.arm) shared.arm(asked.arm);
     connection.write(`${JSON.stringify(state)}\n`);
   });

@@ -9,15 +9,15 @@ import { Site, type Victim } from "./site.js";
 
 const COUNTED = { at: Number.POSITIVE_INFINITY, do: "count" } as const;
 /** A point spends most of its time on the start of a replica, and CI machines have two processors. */
-const LANES = 2;
+const FAST_PATHS = 2;
 const MISSED_MAX = 5;
 /** Unless points are asked for, one in this many is run, with a different offset for each operation. */
 const SAMPLE = 26;
-const ON_LANE = ["overwrite", "create", "create only", "delete", "rollback", "append"];
+const ON_FAST_PATH = ["overwrite", "create", "create only", "delete", "rollback", "append"];
 const isSample = process.env.SAFEFILE_TEST_POINTS === undefined;
 
 export function testKillPoints(tier: Tier): void {
-  describe("killed at every call", { concurrency: LANES, timeout: 4 * OPERATION_MS_MAX }, () => {
+  describe("killed at every call", { concurrency: FAST_PATHS, timeout: 4 * OPERATION_MS_MAX }, () => {
     for (const operation of chosen(tier)) {
       const at = OPERATIONS.indexOf(operation);
       test(`I1/I2/I4/I5/I7: ${operation.name}, killed before and after ${isSample ? "a sample of its calls" : "every call"} to the file system`, {
@@ -35,28 +35,28 @@ export function testKillPoints(tier: Tier): void {
         const undisturbed = await next;
         const { calls } = await runPoint(site, undisturbed, "p0", operation, COUNTED, []);
         assert(calls.length > 10, `only ${calls.length} calls were seen`);
-        const { onLane } = await undisturbed.disarm();
+        const { onFastPath } = await undisturbed.disarm();
         const wanted = killsAt(calls).filter((fault) => isWanted(fault, calls));
         const faults = isSample ? sampleOf(wanted, SAMPLE, at) : wanted;
         assert(faults.length > 0, "there is no such point");
         next = start();
         await undisturbed.end();
         let missed = 0;
-        const told = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
+        const reported = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
         for (const [index, fault] of faults.entries()) {
           const victim = await next;
           // The next victim starts while this one is examined, and may clean up after it.
           if (index + 1 < faults.length) next = start();
           const result = await runPoint(site, victim, `p${index + 1}`, operation, fault, calls);
-          if (result.hit) told[result.told] += 1;
+          if (result.hit) reported[result.told] += 1;
           else missed += 1;
           await victim.end();
         }
         // The first run creates directories for batons, so later runs make a few calls less and may end before the kill.
         assert(missed <= MISSED_MAX, `${missed} of ${faults.length} kills did not happen`);
-        assert(onLane > 0 || !ON_LANE.includes(operation.name), "the change did not go through the lane");
+        assert(onFastPath > 0 || !ON_FAST_PATH.includes(operation.name), "the change did not go through the lane");
         t.diagnostic(
-          `${calls.length} calls, ${faults.length - missed} kills, callers were told ${JSON.stringify(told)}`,
+          `${calls.length} calls, ${faults.length - missed} kills, callers were told ${JSON.stringify(reported)}`,
         );
       });
     }

@@ -1,4 +1,4 @@
-/** Kills and power cuts at each step of a deploy, on real file systems. test/trees/course.ts has its size. */
+/** Kills and power cuts at each step of a deploy, on real file systems. test/trees/scenario.ts has its size. */
 import assert from "node:assert/strict";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
@@ -8,8 +8,8 @@ import { type CoreOptions, startCore } from "../support/core.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { flush } from "../support/world.js";
 import { counting } from "../trees/counting.js";
-import { checkRetry, checkWhole, deploy, FILE_BYTES, FILES, prepare, SAMPLE_PATHS } from "../trees/course.js";
 import { killAtEachStop } from "../trees/kills.js";
+import { checkRetry, checkWhole, deploy, FILE_BYTES, FILES, prepare, SAMPLE_PATHS } from "../trees/scenario.js";
 import { chosen, IS_EACH_CALL, type Stop, watchFor } from "../trees/stops.js";
 import { type Cut, Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
@@ -37,7 +37,7 @@ async function recover(cut: Cut, redis: Redis, options: CoreOptions, isRetried: 
     const core = { ...(await startCore(root, redis.url, options)), root };
     cleanup.defer(() => core.close());
     await core.replay.runIfNeeded();
-    await core.survivor.look();
+    await core.survivor.poll();
     const hasCommitted = await checkWhole(core, false);
     if (isRetried) await checkRetry(core, hasCommitted);
     return hasCommitted ? "new" : "old";

@@ -1,10 +1,10 @@
-/** Kills and power cuts at each step of a bulk restore. test/restore/course.ts has its size and its steps. */
+/** Kills and power cuts at each step of a bulk restore. test/restore/scenario.ts has its size and its steps. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { STOPS, STREAMED_STOPS, startLife } from "../restore/course.js";
+import { STOPS, STREAMED_STOPS, startLife } from "../restore/scenario.js";
 import type { Order } from "../restore/victim.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
@@ -30,7 +30,8 @@ function live(order: Order): Promise<{ asOfMs: number; backCount: number; isKill
 for (const [plan, stops] of Object.entries({ small: STOPS, streamed: STREAMED_STOPS }))
   test(`I5, I16: after a kill at each step of a ${plan} plan, each file is restored once`, { timeout }, async (t) => {
     const cleanup = Cleanup.of(t);
-    const [root, redis] = [await tempVolume(cleanup), await startRedis({ cleanup })];
+    const root = await tempVolume(cleanup);
+    const redis = await startRedis({ cleanup });
     let asOfMs: number | undefined;
     for (let lives = 0; lives <= stops.length; lives++) {
       await flush(redis);
@@ -48,7 +49,8 @@ for (const fileSystem of FILE_SYSTEMS)
     timeout,
   }, async (t) => {
     const disk = Disk.make(Cleanup.of(t), fileSystem);
-    const [root, redis] = [path.join(disk.live, "volume"), await startRedis({ cleanup: Cleanup.of(t) })];
+    const root = path.join(disk.live, "volume");
+    const redis = await startRedis({ cleanup: Cleanup.of(t) });
     await mkdir(root);
     const cuts = new Map<string, Cut>();
     let watched: ((typeof STOPS)[number] & { isStop: (line: string) => boolean })[] = [];

@@ -22,13 +22,13 @@ interface Revision {
 }
 
 /** The outcome that the caller was told. */
-type Told = "COMMITTED" | "NOT_COMMITTED" | "UNKNOWN";
+type Reported = "COMMITTED" | "NOT_COMMITTED" | "UNKNOWN";
 
 export interface PointResult {
   /** The file-system calls while the fault was armed. Empty when the process died. */
   readonly calls: readonly Call[];
   readonly hit: boolean;
-  readonly told: Told;
+  readonly told: Reported;
   /** Whether the victim still runs. */
   readonly lives: boolean;
 }
@@ -97,7 +97,7 @@ class Point {
     const isHit = (state?.hits ?? 1) > 0;
     const isGone = state === undefined || (fault.do === "kill" ? isHit : await this.checkEnd(state.calls));
     if (isGone) await this.checkExit();
-    await this.checkTold(told);
+    await this.checkReported(told);
     if (isGone) await this.checkSettled();
     // A victim that survived must be able to go on without a restart.
     const client = isGone ? site.survivor : victim.client;
@@ -107,7 +107,7 @@ class Point {
     return { calls: state?.calls ?? [], hit: isHit, told, lives: !isGone };
   }
 
-  private async act(client: SafefileClient): Promise<Told> {
+  private async act(client: SafefileClient): Promise<Reported> {
     try {
       await this.operation.act(client, this.directory, this.requestId);
       return "COMMITTED";
@@ -125,9 +125,9 @@ class Point {
   }
 
   /** I11: while the volume is full, existing files can be read. */
-  private async checkReads(told: Told): Promise<void> {
+  private async checkReads(reported: Reported): Promise<void> {
     const { victim, directory, operation } = this;
-    if (told !== "NOT_COMMITTED") return;
+    if (reported !== "NOT_COMMITTED") return;
     for (const [name, held] of Object.entries(operation.before)) {
       if (typeof held !== "object") continue;
       const path = `${directory}/${name}`;
@@ -157,12 +157,12 @@ class Point {
   }
 
   /** I1, I2, I6: the files are in the old or the new state, and it is the one that the caller was told. */
-  private async checkTold(told: Told): Promise<void> {
+  private async checkReported(reported: Reported): Promise<void> {
     const { site, directory, operation, names } = this;
     let found = await look(site, directory, names);
     // A committed change may not be published yet. While the volume gives only errors, that happens once it recovers.
     const untilMs = performance.now() + ("lasting" in this.fault && this.fault.lasting ? SETTLE_MS_MAX : 0);
-    while (told === "COMMITTED" && !isHeld(found, operation.after) && performance.now() < untilMs) {
+    while (reported === "COMMITTED" && !isHeld(found, operation.after) && performance.now() < untilMs) {
       await sleep(20);
       found = await look(site, directory, names);
     }
@@ -171,8 +171,8 @@ class Point {
     // Several names are published one after the other, so only `checkSettled` can compare them.
     const isOne = names.length === 1;
     if (isOne) assert(wasMade || wasNot, `I2: neither as before nor as after: ${show(found)}`);
-    if (told === "NOT_COMMITTED") assert(wasNot, `I6: said not to be committed, and yet: ${show(found)}`);
-    if (told === "COMMITTED" && isOne) assert(wasMade, `I1: acknowledged, and yet: ${show(found)}`);
+    if (reported === "NOT_COMMITTED") assert(wasNot, `I6: said not to be committed, and yet: ${show(found)}`);
+    if (reported === "COMMITTED" && isOne) assert(wasMade, `I1: acknowledged, and yet: ${show(found)}`);
   }
 
   /** I7: the survivor resolves the operations of the dead victim, and leaves no control files behind. */
@@ -190,7 +190,7 @@ class Point {
   }
 
   /** I5: the repeated request has one outcome, and the change is made in the end. */
-  private async checkRepeated(client: SafefileClient, told: Told): Promise<void> {
+  private async checkRepeated(client: SafefileClient, reported: Reported): Promise<void> {
     const { site, directory, operation, names } = this;
     const untilMs = performance.now() + SETTLE_MS_MAX;
     for (;;) {
@@ -200,11 +200,11 @@ class Point {
       } catch (error) {
         const isSoon = ["OUTCOME_UNKNOWN", "LOCK_TIMEOUT", "LOCK_LOST", "INDEX_UNAVAILABLE", "VOLUME_UNAVAILABLE"];
         const mayRepeat = error instanceof SafefileError && isSoon.includes(error.reason ?? "");
-        assert(mayRepeat && performance.now() < untilMs, `I5: repeated after ${told}: ${String(error)}`);
+        assert(mayRepeat && performance.now() < untilMs, `I5: repeated after ${reported}: ${String(error)}`);
       }
     }
     const found = await look(site, directory, names);
-    assert(isHeld(found, operation.after), `I5: committed when repeated after ${told}, and yet: ${show(found)}`);
+    assert(isHeld(found, operation.after), `I5: committed when repeated after ${reported}, and yet: ${show(found)}`);
     for (const name of names) await this.checkBaton(name, untilMs);
   }
 
@@ -226,9 +226,11 @@ class Point {
     const { operation, names } = this;
     const after = await this.histories();
     for (const name of names) {
-      const [was, is] = [before.get(name) ?? [], after.get(name) ?? []];
+      const was = before.get(name) ?? [];
+      const is = after.get(name) ?? [];
       assert.deepEqual(is.slice(0, was.length), was, `I4: the history of ${name} is another one`);
-      const [from, to] = [operation.before[name] ?? "nothing", operation.after[name] ?? operation.before[name]];
+      const from = operation.before[name] ?? "nothing";
+      const to = operation.after[name] ?? operation.before[name];
       const added = is.slice(was.length);
       const wanted =
         from === to ? [] : [to === "nothing" || to === "directory" ? undefined : bytesOf(to as typeof from)];

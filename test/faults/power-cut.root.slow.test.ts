@@ -90,10 +90,10 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
   done.abort();
   await work;
   t.diagnostic(
-    `${cuts} cuts, ${ledger.committed} acknowledged, ${cluster.onLane} on the lane, ${resting.warmed} times cold and hot again, ${checked} revisions read back, ${replayed} paths looked at, ${republished} files published again; checkpoints every ${intervals} ms`,
+    `${cuts} cuts, ${ledger.committed} acknowledged, ${cluster.onFastPath} on the lane, ${resting.warmed} times cold and hot again, ${checked} revisions read back, ${replayed} paths looked at, ${republished} files published again; checkpoints every ${intervals} ms`,
   );
   assert(ledger.committed > cuts * 5);
-  assert(cluster.onLane > ledger.committed / 4, `only ${cluster.onLane} changes went through the lane`);
+  assert(cluster.onFastPath > ledger.committed / 4, `only ${cluster.onFastPath} changes went through the lane`);
 }
 
 for (const fileSystem of FILE_SYSTEMS) {

@@ -7,7 +7,13 @@ const TEXT_BYTES = 4 * 1024 * 1024;
  * Indexes of the shared numbers: which fault is armed (0 for none), how many calls and hits there were, how many bytes
  * the texts have, and how many threads are deciding on a call.
  */
-const [FAULT, CALLS, HITS, FAULT_BYTES, TEXTS_BYTES, DECIDING, NUMBERS] = [0, 1, 2, 3, 4, 5, 6];
+const FAULT = 0;
+const CALLS = 1;
+const HITS = 2;
+const FAULT_BYTES = 3;
+const TEXTS_BYTES = 4;
+const DECIDING = 5;
+const NUMBERS = 6;
 const FAULT_BYTES_MAX = 4096;
 
 /** The memory in which all threads of a process see its fault. */

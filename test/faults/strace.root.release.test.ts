@@ -57,7 +57,7 @@ async function made(
   directory: string,
   end: () => Promise<void>,
 ): Promise<string> {
-  const told = await operation.act(victim.client, directory, directory).then(
+  const reported = await operation.act(victim.client, directory, directory).then(
     () => "COMMITTED",
     (error: unknown) => {
       assert(error instanceof SafefileError, String(error));
@@ -68,7 +68,7 @@ async function made(
   await end();
   const late = sleep(END_MS_MAX, undefined, { ref: false });
   const exit = await Promise.race([victim.replica.exited, late]);
-  return `${told}, the replica ${exit ? `left with ${exit.code}` : "serves on"}`;
+  return `${reported}, the replica ${exit ? `left with ${exit.code}` : "serves on"}`;
 }
 
 for (const { syscall, call, code } of ERRORS) {

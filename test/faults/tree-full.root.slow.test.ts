@@ -9,7 +9,7 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { manyIn, plant, shown, write } from "../trees/scene.js";
+import { manyIn, plant, shown, write } from "../trees/fixture.js";
 
 const MIB = 1024 * 1024;
 const skip = process.getuid?.() !== 0 && "mounting needs root";

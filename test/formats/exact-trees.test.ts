@@ -3,7 +3,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { ulid } from "ulid";
-import { capture, headOf, plant, settle } from "../capture/engine/scene.js";
+import { capture, headOf, plant, settle } from "../capture/engine/fixture.js";
 import { type Tamper, World } from "../support/core.js";
 
 const formatOf = (root: string): string => fs.readFileSync(path.join(root, ".safefile/format"), "utf8");

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import { Worker } from "node:worker_threads";
 import { CaptureState, IncidentKind, type SafefileClient, SnapshotRole } from "@safefile/client";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { run, until } from "../restore/jobs.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 

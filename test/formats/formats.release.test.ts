@@ -80,16 +80,16 @@ test("format 2 waits for version 0.1 to leave, keeps the objects that it shared,
   const core = await world.core({ config: { upgradeAfterMs: 0 } });
   for (const text of [large, "2", "3"]) await core.write("a", text);
   await client.rollback("a", 1);
-  await core.history.tend();
+  await core.history.runPeriodic();
   await assert.rejects(core.history.compact(), new RegExp(`the replica ${old.incarnation} runs a version`));
   assert.equal(await readFile(file, "utf8"), format);
 
   await old.stop();
-  await core.survivor.look();
+  await core.survivor.poll();
   const tried = { path: "", dryRun: true, policies: [policy({ last: 1 })] } as const;
   await assert.rejects(core.history.applyRetention(tried), /cannot be tried on a volume of format 1/);
   assert.equal(await readFile(file, "utf8"), format);
-  await core.history.tend();
+  await core.history.runPeriodic();
   await compacted(world.root);
   assert.deepEqual(await core.history.policies(), []);
   assert.equal((await prune(core)).revisionsRemoved, 0);

@@ -6,8 +6,8 @@ import type { FilePath } from "../../services/model/path.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { Selection } from "../../services/restore/selection.js";
-import { capture, plant, settle } from "../capture/engine/scene.js";
-import { snap } from "../history/snapshots/scene.js";
+import { capture, plant, settle } from "../capture/engine/fixture.js";
+import { snap } from "../history/snapshots/fixture.js";
 import { type Core, World } from "../support/core.js";
 
 /** The live entries that a restore of `d` with --delete-extra would delete. */

@@ -1,7 +1,7 @@
 /** Runs a target in a thread of its own, so that a parser that hangs is noticed, too. */
 import { once } from "node:events";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { Dice } from "../locks/leases/dice.js";
+import { Rng } from "../locks/leases/rng.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { FuzzTarget } from "./target.js";
 
@@ -51,7 +51,7 @@ async function work({ target, from, inputs, msMax }: FuzzRun, current: Float64Ar
     const untilMs = performance.now() + msMax;
     for (let seed = from; seed < from + inputs && performance.now() < untilMs; seed++) {
       current[0] = seed;
-      const result = await trial(new Dice(seed)).catch((error: Error) => {
+      const result = await trial(new Rng(seed)).catch((error: Error) => {
         throw new Error(`${target}: seed ${seed} fails: ${error.stack}`);
       });
       counts[result] = (counts[result] ?? 0) + 1;

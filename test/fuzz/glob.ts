@@ -14,10 +14,10 @@ const WORDS = [..."*?/[]{}()|,!^-\\a", "**", "+(", "*(", "!(", "@(", "?(", "..",
 const PATHS = ["a/b/c.txt", "a".repeat(255), `${"a/".repeat(63)}a`, Array(8).fill("a".repeat(255)).join("/"), "é😀"];
 
 /** Parses globs, some of them repeated or nested many times, and matches the longest paths that a volume can have. */
-export const globTarget: FuzzTarget = async () => async (dice) => {
-  const times = dice.of([1, 1, 1, 5, 60]);
-  const inner = String(mutated(dice, Buffer.from(dice.of(GLOBS)), WORDS));
-  const [open, close] = dice.of([
+export const globTarget: FuzzTarget = async () => async (rng) => {
+  const times = rng.of([1, 1, 1, 5, 60]);
+  const inner = String(mutated(rng, Buffer.from(rng.of(GLOBS)), WORDS));
+  const [open, close] = rng.of([
     [inner, ""],
     ["{a,", "}"],
     ["*(", ")"],
@@ -25,7 +25,7 @@ export const globTarget: FuzzTarget = async () => async (dice) => {
   ] as const);
   try {
     const glob = Glob.parse(open.repeat(times - 1) + inner + close.repeat(times - 1));
-    glob.matches(dice.of(PATHS), dice.chance(0.5));
+    glob.matches(rng.of(PATHS), rng.chance(0.5));
     return "taken";
   } catch (error) {
     if (!(error instanceof GlobError)) throw error;

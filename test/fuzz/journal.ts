@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { type IncarnationId, incarnationBytes, operationId } from "../../services/model/operation.js";
-import { encodeHeader, FrameType } from "../../services/storage/journal/frame.js";
+import { encodeFrameHeader, FrameType } from "../../services/storage/journal/frame.js";
 import { segmentName } from "../../services/storage/journal/position.js";
 import { JournalCorruptError, JournalReader } from "../../services/storage/journal/reader.js";
 import { encodeOperation } from "../../services/storage/journal/record.js";
@@ -27,13 +27,13 @@ export const journalTarget: FuzzTarget = async (cleanup) => {
   const frames = payloads.flatMap((payload, at) => {
     // Two records share each flush.
     const frame = { type: FrameType.operation, sequence: at + 1, durableSequence: at - (at % 2), payload };
-    return [encodeHeader(frame, incarnationBytes(ID)), payload];
+    return [encodeFrameHeader(frame, incarnationBytes(ID)), payload];
   });
   const sound = Buffer.concat([...frames, Buffer.alloc(200)]);
-  return async (dice) => {
-    writeFileSync(file, mutated(dice, sound));
-    const mode = dice.of(["strict", "following", "salvaging"] as const);
-    const reader = new JournalReader(volume, ID, RECORD_BYTES_MAX, mode, { windowBytes: dice.of([64, 512, 8192]) });
+  return async (rng) => {
+    writeFileSync(file, mutated(rng, sound));
+    const mode = rng.of(["strict", "following", "salvaging"] as const);
+    const reader = new JournalReader(volume, ID, RECORD_BYTES_MAX, mode, { windowBytes: rng.of([64, 512, 8192]) });
     let last = 0;
     try {
       for await (const read of reader.readOn())

@@ -4,23 +4,23 @@ import { PackDamagedError, PackRefusedError } from "../../services/history/packs
 import { refOf } from "../../services/history/packs/pack-file.js";
 import { Packs } from "../../services/history/packs/packs.js";
 import { inline } from "../../services/history/packs/work.js";
-import { listOf, noise, packOf, readOf, shelf } from "../history/packs/shelf.js";
+import { listOf, noise, packFixture, packOf, readOf } from "../history/packs/fixture.js";
 import { type FuzzTarget, mutated } from "./target.js";
 
 const FILES = { a: [noise(1, 300), Buffer.alloc(2_000, "text")], "d/b": [noise(2, 10)] };
 
 /** Reads changed packs, on the manifest's word or on that of their own trailer. A read is right, or reports damage (I9). */
 export const packTarget: FuzzTarget = async (cleanup) => {
-  const { volume, directory } = await shelf({ after: (end) => cleanup.defer(end as () => unknown) });
+  const { volume, directory } = await packFixture({ after: (end) => cleanup.defer(end as () => unknown) });
   const packs = new Packs(volume, { work: inline });
   const written = await packOf(packs, FILES);
   const file = `${directory}/${written.name}`;
   const sound = readFileSync(file);
-  return async (dice) => {
-    writeFileSync(file, dice.chance(0.02) ? sound : mutated(dice, sound));
+  return async (rng) => {
+    writeFileSync(file, rng.chance(0.02) ? sound : mutated(rng, sound));
     const reader = packs.fresh();
     try {
-      const ref = dice.chance(0.5) ? written : await refOf(volume, written.name);
+      const ref = rng.chance(0.5) ? written : await refOf(volume, written.name);
       assert.equal((await listOf(reader.paths(ref))).length, 2);
       assert.equal((await listOf(reader.receipts(ref))).length, 3);
       for (const [path, revisions] of Object.entries(FILES))

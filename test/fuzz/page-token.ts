@@ -60,12 +60,12 @@ export const pageTokenTarget: FuzzTarget = async (cleanup) => {
     }
     tokens.push(token);
   }
-  return async (dice) => {
-    const at = dice.below(LISTS.length);
-    const sound = dice.chance(0.95) ? (tokens[at] as string) : dice.of(tokens);
-    const token = dice.chance(0.9)
-      ? mutated(dice, Buffer.from(sound, "base64url"), WORDS).toString("base64url")
-      : String(mutated(dice, Buffer.from(sound)));
+  return async (rng) => {
+    const at = rng.below(LISTS.length);
+    const sound = rng.chance(0.95) ? (tokens[at] as string) : rng.of(tokens);
+    const token = rng.chance(0.9)
+      ? mutated(rng, Buffer.from(sound, "base64url"), WORDS).toString("base64url")
+      : String(mutated(rng, Buffer.from(sound)));
     const list = LISTS[at] as (typeof LISTS)[number];
     const { code, message } = await send(list, token);
     assert.match(code, /^(OK|INVALID_ARGUMENT)$/, `${list[0].name} with ${JSON.stringify(token)}: ${code} ${message}`);

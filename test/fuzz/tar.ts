@@ -3,7 +3,7 @@ import { gzipSync, zstdCompressSync } from "node:zlib";
 import { SafeOperationError } from "../../services/errors/index.js";
 import { BLOCK_BYTES } from "../../services/model/pax.js";
 import { Reception } from "../../services/restore/tar/reception.js";
-import { Spool } from "../../services/restore/tar/spool.js";
+import { ImportSpool } from "../../services/restore/tar/spool.js";
 import { Spill } from "../../services/volume/spill/spill.js";
 import type { Handle, Volume } from "../../services/volume/volume.js";
 import { tar } from "../restore/tar/archives.js";
@@ -33,19 +33,19 @@ export const tarTarget: FuzzTarget = async (cleanup) => {
   symlinkSync("größe", `${tree}/d/link`);
   const formats = [["--format=gnu"], ...["0.0", "0.1", "1.0"].map((each) => [...PAX, `--sparse-version=${each}`])];
   const archives = formats.map((format) => tar(tree, ["cS", ...FIXED, ...format, "d", "d/größe"]));
-  return async (dice) => {
-    let bytes = mutated(dice, dice.of(archives), WORDS);
-    if (dice.chance(0.9)) mendChecksums(bytes);
-    if (dice.chance(0.1)) bytes = dice.of([gzipSync, zstdCompressSync])(bytes);
-    if (dice.chance(0.05)) bytes = mutated(dice, bytes);
-    const cutAt = dice.below(bytes.length + 1);
+  return async (rng) => {
+    let bytes = mutated(rng, rng.of(archives), WORDS);
+    if (rng.chance(0.9)) repairChecksums(bytes);
+    if (rng.chance(0.1)) bytes = rng.of([gzipSync, zstdCompressSync])(bytes);
+    if (rng.chance(0.05)) bytes = mutated(rng, bytes);
+    const cutAt = rng.below(bytes.length + 1);
     const chunks = (async function* () {
       yield* [bytes.subarray(0, cutAt), bytes.subarray(cutAt)];
     })();
-    const request = { path: "" as const, stripComponents: dice.below(2), allowIncomplete: dice.chance(0.9) };
+    const request = { path: "" as const, stripComponents: rng.below(2), allowIncomplete: rng.chance(0.9) };
     try {
       // So few entries never reach the volume.
-      const reception = new Reception(request, new Spool(inMemory()), 1_000_000, new Spill({} as Volume));
+      const reception = new Reception(request, new ImportSpool(inMemory()), 1_000_000, new Spill({} as Volume));
       await reception.receive(chunks, new AbortController().signal);
       return "taken";
     } catch (error) {
@@ -55,7 +55,7 @@ export const tarTarget: FuzzTarget = async (cleanup) => {
   };
 };
 
-function mendChecksums(bytes: Buffer): void {
+function repairChecksums(bytes: Buffer): void {
   for (let at = 0; at + BLOCK_BYTES <= bytes.length; at += BLOCK_BYTES) {
     const block = bytes.subarray(at, at + BLOCK_BYTES);
     if (block.toString("latin1", 257, 262) !== "ustar") continue;

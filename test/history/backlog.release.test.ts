@@ -1,9 +1,9 @@
 /** Compaction catches up with a backlog of many batches, in work that grows with the backlog. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { write } from "./course.js";
 import { Site } from "./each-step.js";
 import { assertClosed, keptOf, upTo } from "./kept.js";
+import { write } from "./scenario.js";
 
 const REVISIONS = 240;
 /** About a fifth of their records. */
@@ -20,7 +20,7 @@ async function catchUp(site: Site, replicas: number): Promise<{ batches: number;
     if (call === "read" && at.startsWith("journal/")) reads += 1;
   };
   const last = await site.start({ turn });
-  await last.survivor.look();
+  await last.survivor.poll();
   const { history } = last;
   const before = { reads, generation: (await history.manifests.current()).manifest.generation };
   await history.maintain("packing", undefined, async (run) => {
@@ -51,7 +51,8 @@ test("the journals of many restarts fill at least half of each batch", async (t)
   using _alive = setInterval(() => undefined, 1000);
   using one = new Site(3);
   using many = new Site(3);
-  const [{ batches: least }, { batches }] = [await catchUp(one, 1), await catchUp(many, 12)];
+  const { batches: least } = await catchUp(one, 1);
+  const { batches } = await catchUp(many, 12);
   t.diagnostic(`${batches} batches, and ${least} for one journal`);
   assert(batches <= 2 * least, `${batches} batches, and ${least} for one journal`);
 });

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { ClosedCuts, type JournalSlice } from "../../services/history/compaction/closed-cuts.js";
 import { Compaction } from "../../services/history/compaction/compaction.js";
-import { Cuts, type Strand } from "../../services/history/compaction/cut.js";
-import { Steps } from "../../services/history/compaction/steps.js";
+import { StepSizer } from "../../services/history/compaction/steps.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { entryOf } from "../../services/history/heads/entry.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
@@ -18,14 +18,15 @@ import { sampleRecord } from "../storage/journal/sample.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, toWrite, World } from "../support/core.js";
 import { assertClosed, assertHeads, policy, prune } from "./kept.js";
-import { listOf } from "./packs/shelf.js";
+import { listOf } from "./packs/fixture.js";
 
 const packedOf = async ({ journals: { packed } }: Core) =>
   (await listOf(packed.headsIn(""))).map(({ path, revision }) => `${path}@${revision}`).join(" ");
 
 test("H12: a record waits for a base behind another replica's checkpoint, with all its paths and all after it", async (t) => {
   const world = await World.start(t);
-  const [one, other] = [await world.core(), await world.core()];
+  const one = await world.core();
+  const other = await world.core();
   await one.write("a", "1");
   await other.write("a", "2");
   await one.write("b", "1");
@@ -44,12 +45,14 @@ test("H12: a record waits for a base behind another replica's checkpoint, with a
 
 test("H12: journals that wait for each other are packed although a batch has room for one record", async (t) => {
   const world = await World.start(t);
-  const [one, other, lagging] = [await world.core(), await world.core(), await world.core()];
+  const one = await world.core();
+  const other = await world.core();
+  const lagging = await world.core();
   for (const core of [other, one, other, one, lagging, one]) await core.write("a", "x".repeat(100));
   await other.write("a", "x".repeat(100));
   for (const { checkpointer } of [one, other]) await checkpointer.run();
   const dependencies: HistoryDependencies = Reflect.get(one.history, "dependencies");
-  const steps = Object.defineProperty(new Steps(dependencies), "packBytesMax", { value: 150 });
+  const steps = Object.defineProperty(new StepSizer(dependencies), "packBytesMax", { value: 150 });
   const compaction = await Compaction.begin(dependencies, { steps, throttle: new Throttle(0), nowMs: Date.now() });
   for (let count = 0; !compaction.isDone; count++) {
     assert(count < 20, "the run does not end");
@@ -60,7 +63,8 @@ test("H12: journals that wait for each other are packed although a batch has roo
 
 test("H12: a base that is lost with its journal holds up neither compaction nor retention", async (t) => {
   const world = await World.start(t);
-  const [one, other] = [await world.core(), await world.core()];
+  const one = await world.core();
+  const other = await world.core();
   await other.write("a", "1");
   await one.write("a", "2");
   rmSync(stored(world.root, `journal/${other.incarnation.id}`)[0]!, { recursive: true });
@@ -91,21 +95,21 @@ test("H12: batches of any size pack interleaved journals to their ends, and neve
     }
     const scan = (incarnation: IncarnationId) =>
       journals.get(incarnation)!.map((record) => ({ type: "operation", record }));
-    const cuts = new Cuts({ scan } as unknown as Journals);
+    const cuts = new ClosedCuts({ scan } as unknown as Journals);
     const heads = new Map<FilePath, HeadEntry>();
     const settled = new Set([NO_OPERATION, ...lost]);
     while ([...journals.values()].some((records) => records.length > 0)) {
-      const strands: Strand[] = [...journals].map(([incarnation, all]) => ({
+      const slices: JournalSlice[] = [...journals].map(([incarnation, all]) => ({
         incarnation,
         records: all.slice(0, 1 + below(6)),
       }));
       const continuing = new Set(
-        strands.flatMap((each) =>
+        slices.flatMap((each) =>
           each.records.length < journals.get(each.incarnation)!.length ? each.incarnation : [],
         ),
       );
-      const lengths = await cuts.lengthsOf({ strands, ends: {}, continuing, heads });
-      const packed = strands.flatMap(({ incarnation }, at) => journals.get(incarnation)!.splice(0, lengths[at]));
+      const lengths = await cuts.lengthsOf({ slices, ends: {}, continuing, heads });
+      const packed = slices.flatMap(({ incarnation }, at) => journals.get(incarnation)!.splice(0, lengths[at]));
       assert(packed.length > 0, `seed ${seed} is stuck`);
       for (const { operation } of packed) settled.add(operation);
       for (const record of packed)

@@ -82,7 +82,7 @@ async function start(t: TestContext) {
 }
 
 /** What the background does, at a later time. Afterwards a plan that reads everything must find nothing. */
-async function tendAfter(core: Core, laterMs: number, checks = true): Promise<void> {
+async function maintainAfter(core: Core, laterMs: number, checks = true): Promise<void> {
   const dependencies: HistoryDependencies = Reflect.get(core.history, "dependencies");
   const run = new Maintenance(dependencies, Date.now() + laterMs, new Set(), undefined);
   await run.compact();
@@ -95,37 +95,37 @@ async function tendAfter(core: Core, laterMs: number, checks = true): Promise<vo
 test("H14: the background reads no pack until something is due, and then removes what a full plan would", async (t) => {
   const { core, opened, write } = await start(t);
   await core.history.setPolicies(() => [policy({ withinMs: 2 * DAY_MS })]);
-  await tendAfter(core, 0);
+  await maintainAfter(core, 0);
   await write("a", upTo(3));
   await write("a", [4, 5]);
   await write("few", upTo(2));
   const isIdleAfter = async (laterMs: number) => {
     const { name } = await core.history.manifests.current();
     opened.length = 0;
-    await tendAfter(core, laterMs, false);
+    await maintainAfter(core, laterMs, false);
     return opened.length === 0 && (await core.history.manifests.current()).name === name;
   };
   assert(await isIdleAfter(DAY_MS));
   await core.history.pin("a" as FilePath, 2, true);
   await core.history.hold("restore", "b" as FilePath, 0);
   await write("b", upTo(4));
-  await tendAfter(core, 3 * DAY_MS);
+  await maintainAfter(core, 3 * DAY_MS);
   assert.deepEqual([await keptOf(core, "a"), await keptOf(core, "b")], [[2, 4, 5], upTo(4)]);
   assert(await isIdleAfter(300 * DAY_MS));
 
   await core.history.pin("a" as FilePath, 2, false);
-  await tendAfter(core, 5 * DAY_MS);
+  await maintainAfter(core, 5 * DAY_MS);
   assert.deepEqual(await keptOf(core, "a"), [4, 5]);
   await core.history.release("restore");
-  await tendAfter(core, 7 * DAY_MS);
+  await maintainAfter(core, 7 * DAY_MS);
   assert.deepEqual(await keptOf(core, "b"), [3, 4]);
 
   await core.history.setPolicies((now) => [...now, policy({ path: "c", keepAll: true })]);
   await write("c", upTo(4));
-  await tendAfter(core, 9 * DAY_MS);
+  await maintainAfter(core, 9 * DAY_MS);
   assert.deepEqual(await keptOf(core, "c"), upTo(4));
   await core.history.setPolicies((now) => now.slice(0, 1));
-  await tendAfter(core, 11 * DAY_MS);
+  await maintainAfter(core, 11 * DAY_MS);
   assert.deepEqual(await keptOf(core, "c"), [3, 4]);
   assert(await isIdleAfter(300 * DAY_MS));
   await assertTidy(core);
@@ -135,13 +135,13 @@ test("H14: what has expired waits for its pack's turn, through a merge and a cal
   const { core, write } = await start(t);
   await core.history.setPolicies(() => [policy({ last: 9 })]);
   await write("a", upTo(10));
-  await tendAfter(core, 0, false);
+  await maintainAfter(core, 0, false);
   assert.deepEqual(await keptOf(core, "a"), upTo(10), "a tenth of a pack is not worth the copying");
   await write("b", upTo(10));
   await core.history.compact({ mergeAll: true });
   await core.history.applyRetention({ path: "b" as FilePath, dryRun: false });
   assert.deepEqual([await keptOf(core, "a"), await keptOf(core, "b")], [upTo(10), upTo(10, 2)]);
-  await tendAfter(core, 2 * DAY_MS);
+  await maintainAfter(core, 2 * DAY_MS);
   assert.deepEqual(await keptOf(core, "a"), upTo(10, 2));
 });
 

@@ -11,7 +11,7 @@ import type { VolumeKind } from "../../services/volume/kind.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
 import { FakeVolume } from "../sim/fake-volume.js";
-import { type Meddling, UNDISTURBED } from "../sim/meddling.js";
+import { type Interference, UNDISTURBED } from "../sim/interference.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { INLINE } from "./kept.js";
 
@@ -52,9 +52,9 @@ export class Site implements Disposable {
     this.bootId += "+";
   }
 
-  async start(meddling: Partial<Meddling> = {}, kind: VolumeKind = "local"): Promise<Engine> {
+  async start(interference: Partial<Interference> = {}, kind: VolumeKind = "local"): Promise<Engine> {
     const { redis, bootId } = this;
-    const volume = new FakeVolume(this.disk, kind, bootId, { ...UNDISTURBED, ...meddling });
+    const volume = new FakeVolume(this.disk, kind, bootId, { ...UNDISTURBED, ...interference });
     const { volumeId } = await openFormat(volume, this.format);
     const none = async () => undefined;
     const warn = (...what: unknown[]) => void this.warned.push(what);
@@ -85,7 +85,7 @@ export class Site implements Disposable {
   async survivor(): Promise<Engine> {
     for (const key of this.redis.keys) if (key.includes(":rebuild")) this.redis.del(key);
     const engine = await this.start();
-    await engine.survivor.look();
+    await engine.survivor.poll();
     return engine;
   }
 

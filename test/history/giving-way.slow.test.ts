@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { isRewriteDraft } from "../../services/history/compaction/rewrite-draft.js";
 import { withDue } from "../../services/history/manifest/due.js";
-import { JUDGED_MIN } from "../../services/history/retention/visit.js";
+import { JUDGED_MIN } from "../../services/history/retention/scan.js";
 import { NewPack } from "../../services/history/writers/new-pack.js";
 import type { FilePath } from "../../services/model/path.js";
 import { currentTask } from "../../services/scheduler/task.js";
 import { type Core, World } from "../support/core.js";
-import { beside, FAST, numbersOf, purge } from "./forget/scene.js";
+import { beside, FAST, numbersOf, purge } from "./forget/fixture.js";
 import { keptOf, pack, policy, textOf, upTo } from "./kept.js";
-import { snap, until } from "./snapshots/scene.js";
+import { snap, until } from "./snapshots/fixture.js";
 
 const PATHS = ["a", "b", "c"];
 
@@ -49,7 +49,7 @@ const packsOn = (core: Core) => core.volume.list(core.volume.control("history/pa
 const arriving = <T>(core: Core, call: () => Promise<T>): Promise<T> => core.scheduler.start("snapshot", call);
 
 for (const [task, run] of [
-  ["the periodic retention", (core: Core) => core.history.tend()],
+  ["the periodic retention", (core: Core) => core.history.runPeriodic()],
   ["a prune", (core: Core) => core.history.applyRetention({ path: "", dryRun: false })],
 ] as const)
   test(`${task} pauses for a snapshot in the middle of a rewrite, and loses no work`, async (t) => {
@@ -87,9 +87,9 @@ test("a purge beside a paused rewrite leaves no byte of what it removes", async 
       }
     }),
   );
-  await core.history.tend();
+  await core.history.runPeriodic();
   await met;
-  await core.history.tend();
+  await core.history.runPeriodic();
   for (const path of PATHS) assert.ok(!(await numbersOf(core, path)).includes(3));
   assert.deepEqual((await packsOn(core)).filter(isRewriteDraft), []);
 });
@@ -98,7 +98,9 @@ test("a purge lets packing go first while it searches the store for copies", asy
   const { core } = await start(t);
   const { archive } = core;
   const storedPaths = archive.storedPaths.bind(archive);
-  let [packing, hasPacked, hadPacked] = [undefined as Promise<unknown> | undefined, false, false];
+  let packing = undefined as Promise<unknown> | undefined;
+  let hasPacked = false;
+  let hadPacked = false;
   t.mock.method(archive, "storedPaths", async function* (onDamage: () => void) {
     packing ??= arriving(core, () => core.history.maintain("packing", undefined, async () => (hasPacked = true)));
     yield* storedPaths(onDamage);
@@ -121,7 +123,7 @@ test("a purge does not look for a forgotten path in packs that never had it", as
 });
 
 /** The periodic run at `core` has a draft, and waits for an instant that another replica packs after `resolve`. */
-async function beforeInstant(t: TestContext, signal?: AbortSignal) {
+async function beforeCut(t: TestContext, signal?: AbortSignal) {
   const { world, core } = await start(t);
   const other = await world.core(FAST);
   await other.write("other", "1");
@@ -132,13 +134,13 @@ async function beforeInstant(t: TestContext, signal?: AbortSignal) {
   await until(() => other.scheduler.list().some(({ name, awaited }) => name === "instant" && !awaited));
   await until(async () => (await core.history.manifests.current()).manifest.instant?.struck !== undefined);
   let isOver = false;
-  const tending = core.history.tend(signal).finally(() => (isOver = true));
+  const tending = core.history.runPeriodic(signal).finally(() => (isOver = true));
   await until(() => isOver || core.scheduler.list().some(({ awaited }) => awaited?.what.startsWith("the instant")));
   return { core, tending, making, packing, resolve };
 }
 
 test("a rewrite lets the instant of another replica end before its swap", async (t) => {
-  const { core, tending, making, packing, resolve } = await beforeInstant(t);
+  const { core, tending, making, packing, resolve } = await beforeCut(t);
   const pruned = await prunedOf(core);
   resolve();
   await Promise.all([making, tending]);
@@ -147,7 +149,7 @@ test("a rewrite lets the instant of another replica end before its swap", async 
 
 test("a rewrite that is cancelled stops waiting for an instant, and leaves no draft", async (t) => {
   const stop = new AbortController();
-  const { core, tending, making, resolve } = await beforeInstant(t, stop.signal);
+  const { core, tending, making, resolve } = await beforeCut(t, stop.signal);
   const { manifests } = core.history;
   const current = manifests.current.bind(manifests);
   let looks = 0;

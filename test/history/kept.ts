@@ -5,11 +5,11 @@ import { HeadTables } from "../../services/history/heads/head-tables.js";
 import type { Manifest } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
 import type { PackedPath } from "../../services/history/packs/pack.js";
-import { changeIn, joined } from "../../services/history/packs/packed-change.js";
+import { changeIn, joinRanges } from "../../services/history/packs/packed-change.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
-import { listOf } from "./packs/shelf.js";
+import { listOf } from "./packs/fixture.js";
 
 export const policy = (rules: Partial<Policy>): Policy => ({
   ...{ ...DEFAULT_POLICY, hourly: 0, daily: 0, monthly: 0, withinMs: 0 },
@@ -73,7 +73,7 @@ export async function assertClosed({ manifests, packs }: Engine["history"]): Pro
   const held: PackedPath[] = [];
   for (const pack of manifest.packs) held.push(...(await listOf(packs.paths(pack))));
   for (const [path, own] of Map.groupBy(held, (each) => each.path)) {
-    const ranges = joined(
+    const ranges = joinRanges(
       own.flatMap((each) => each.ranges),
       () => true,
     );

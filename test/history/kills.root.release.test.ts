@@ -11,8 +11,8 @@ import { compacted } from "../formats/compacted.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type CoreOptions, World } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
-import { check, checkRequest } from "./course.js";
 import { INLINE } from "./kept.js";
+import { check, checkRequest } from "./scenario.js";
 
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";
 const STRIDE = IS_FULL ? 1 : 19;
@@ -22,7 +22,7 @@ async function recover(world: World, answered: string[], options: CoreOptions = 
   const core = await world.core({ ...options, config: INLINE });
   await core.replay.runIfNeeded();
   await core.rebuild.run();
-  await core.survivor.look();
+  await core.survivor.poll();
   await check(core, answered);
   await checkRequest(core);
   assert.deepEqual(core.logged, []);

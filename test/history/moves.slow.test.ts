@@ -6,15 +6,15 @@ import { UNCONDITIONAL } from "../../services/api/mutations.js";
 import { DEFAULT_POLICY, expiredOf, type Policy, policyOf, unionOf } from "../../services/history/manifest/policy.js";
 import { CARRIED_MAX, carriedPolicies } from "../../services/history/retention/carried-policies.js";
 import { expiredWithMove } from "../../services/history/retention/move-links.js";
-import type { Expired, Stretch } from "../../services/history/retention/retention.js";
+import type { ExpiredChange, RevisionRange } from "../../services/history/retention/retention.js";
 import type { Move } from "../../services/model/move.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { MoveEndFinder } from "../../services/read/query/move-ends.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, World } from "../support/core.js";
-import { put, retire } from "./cold/scene.js";
-import { FAST, numbersOf } from "./forget/scene.js";
+import { put, retire } from "./cold/fixture.js";
+import { FAST, numbersOf } from "./forget/fixture.js";
 import { policy, prune, upTo } from "./kept.js";
 
 const at = (path: string) => path as FilePath;
@@ -56,12 +56,12 @@ test("a move that stays for its old name takes no room from the revisions that a
   const dayMs = 86_400_000;
   // Revision 1 was there at the start of a day. The move, revision 2, came and was replaced within that day.
   const begins = [0.5, 1.2, 1.4, 1.6, 2].map((days) => days * dayMs);
-  const tenures = [4, 3, 2, 1].map(
-    (last) => ({ first: last, last, fromMs: begins[last - 1], untilMs: begins[last], sizeBytes: 10 }) as Expired,
+  const lifetimes = [4, 3, 2, 1].map(
+    (last) => ({ first: last, last, fromMs: begins[last - 1], untilMs: begins[last], sizeBytes: 10 }) as ExpiredChange,
   );
-  const stretches = [{ last: 2, movedFrom: { path: "old", revision: 5, depth: 0 } }] as unknown as Stretch[];
+  const ranges = [{ last: 2, movedFrom: { path: "old", revision: 5, depth: 0 } }] as unknown as RevisionRange[];
   const expired = (rules: Partial<Policy>) =>
-    expiredWithMove(policy({ daily: 7, ...rules }), tenures, stretches, 1.9 * dayMs).map(({ last }) => last);
+    expiredWithMove(policy({ daily: 7, ...rules }), lifetimes, ranges, 1.9 * dayMs).map(({ last }) => last);
   assert.deepEqual([expired({}), expired({ bytesMax: 30 }), expired({ bytesMax: 20 })], [[], [], [2, 1]]);
 });
 
@@ -81,7 +81,8 @@ test("the union of two policies removes nothing that either keeps", () => {
   const changes = upTo(60).map((n) => ({ first: n, last: n, fromMs: n * 3e6, untilMs: (n + 1) * 3e6, sizeBytes: 10 }));
   const expired = (rules: Policy) => new Set(expiredOf(rules, changes.toReversed(), 61 * 3e6));
   for (let round = 0; round < 200; round++) {
-    const [left, right] = [any(), any()];
+    const left = any();
+    const right = any();
     const lost = [...expired(unionOf(left, right))].filter(
       (each) => !expired(left).has(each) || !expired(right).has(each),
     );
@@ -112,7 +113,7 @@ test("an old name is forgotten only after the revision that it moved to, and a p
   const settle = async () => {
     await retire(core);
     // Retention goes by the times of files, which lag behind this process's clock.
-    for (const untilMs = Date.now() + 20; core.time.nowMs < untilMs; ) await core.time.look();
+    for (const untilMs = Date.now() + 20; core.time.nowMs < untilMs; ) await core.time.check();
     assert.equal((await prune(core, true)).pathsForgotten, (await prune(core)).pathsForgotten);
     await prune(core);
   };

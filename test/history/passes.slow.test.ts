@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { CACHES } from "../../services/memory/consumers.js";
 import type { FilePath } from "../../services/model/path.js";
 import { beginFeature } from "../../services/old-formats/features.js";
-import { alarmScene } from "../capture/alarms/scene.js";
-import { all, plant } from "../capture/engine/scene.js";
+import { alarmFixture } from "../capture/alarms/fixture.js";
+import { all, plant } from "../capture/engine/fixture.js";
 import { countPackReads, type PackReads } from "../support/pack-reads.js";
 import { policy } from "./kept.js";
 
@@ -27,7 +27,7 @@ function assertOnePass(reads: PackReads, recordsMax: number): void {
 }
 
 test("a pass unpacks each block about once, in packs that span the tree, and after a merge", async (t) => {
-  const { root, core, capture, shell } = await alarmScene(t, 100);
+  const { root, core, capture, shell } = await alarmFixture(t, 100);
   const { archive, history } = core;
   await capture("s", ":");
   await beginFeature(core, "pathOrder", "This test");
@@ -67,7 +67,7 @@ test("a pass unpacks each block about once, in packs that span the tree, and aft
 });
 
 test("a prune that removes nothing and the capture of a deleted tree read no records", async (t) => {
-  const { root, core, capture, alarmsOf } = await alarmScene(t, 100);
+  const { root, core, capture, alarmsOf } = await alarmFixture(t, 100);
   const { archive, history } = core;
   // The pack of this capture stays in hash order.
   plant(root, filesOf(paths, "first"));
@@ -92,7 +92,7 @@ test("a prune that removes nothing and the capture of a deleted tree read no rec
 });
 
 test("a prune judges the revisions of a path in packs of both orders together", async (t) => {
-  const { core } = await alarmScene(t, 100);
+  const { core } = await alarmFixture(t, 100);
   const some = paths.slice(0, 8);
   for (const revision of [1, 2, 3, 4]) {
     if (revision === 3) await beginFeature(core, "pathOrder", "This test");

@@ -89,7 +89,7 @@ export class Quota {
       await real[call](name, sizeBytes);
     };
     return {
-      room: async () => {
+      capacity: async () => {
         const leftBytes = Number.isFinite(this.limits.bytes) ? this.limits.bytes - this.used.bytes : this.sizeBytes;
         const freeBytes = this.isContested ? 0 : leftBytes;
         return { sizeBytes: this.sizeBytes, freeBytes: Math.max(0, freeBytes), inodes: 4096, inodesFree: 1024 };

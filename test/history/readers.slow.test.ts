@@ -8,7 +8,7 @@ import { Redis } from "ioredis";
 import type { Content } from "../../services/model/content.js";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { Timeline } from "../../services/read/query/timeline.js";
-import { Chains } from "../../services/read/watch/chains.js";
+import { ChangeChains } from "../../services/read/watch/chains.js";
 import { objectNameOf } from "../../services/storage/objects/store.js";
 import { MissingRecordError } from "../../services/storage/protocol/heads.js";
 import { stored } from "../integrity/verify/store.js";
@@ -30,7 +30,8 @@ async function write(core: Core, revisions: readonly number[], path: string = A)
 async function start(t: TestContext, options: CoreOptions = {}) {
   const world = await World.start(t);
   const config = { ...INLINE, recordsCachedBytesMax: 1, ...options.config };
-  const [one, other] = [await world.core({ ...options, config }), await world.core({ config })];
+  const one = await world.core({ ...options, config });
+  const other = await world.core({ config });
   await one.history.setPolicies(() => [policy({ last: 2 })]);
   const redis = new Redis(world.redis.url);
   world.cleanup.defer(() => redis.disconnect());
@@ -85,7 +86,7 @@ test("a dry run names exactly what goes, and readers pass over it or say that it
   await assert.rejects(at(record(5).timeMs), { before: 4, after: 8 });
   await assert.rejects(at(record(1).timeMs), { before: 0, after: 4 });
   assert.equal((await at(record(1).timeMs - 1)).revision, undefined);
-  const chains = new Chains(other.revisions, other.heads);
+  const chains = new ChangeChains(other.revisions, other.heads);
   assert(await chains.find(A, record(8).operation, 8));
   await assert.rejects(chains.find(A, record(6).operation, 6), MissingRecordError, "a watch reports a gap");
   assert.partialDeepStrictEqual(await other.history.usage(), { paths: 2, revisions: 7 });
@@ -219,11 +220,11 @@ test("I9: damage to a segment, a pack or a manifest removes nothing", async (t) 
   assert(readFileSync(kept ?? "").includes(textOf(A, 6).slice(1)), "what is left of the record is kept");
   await one.history.compact({ mergeAll: true });
   const { name, manifest } = await one.history.manifests.current();
-  const mendPack = await flip(join(control, `history/packs/${manifest.packs[0]?.name}`), () => 90);
+  const repairPack = await flip(join(control, `history/packs/${manifest.packs[0]?.name}`), () => 90);
   await flip(join(control, `history/manifests/${name}`), () => 100);
   assert.deepEqual(await other.history.manifests.check(), [`history/manifests/${name}`]);
   await prune(other);
-  await mendPack();
+  await repairPack();
   assert.deepEqual(await keptOf(other, "b"), [2, 3]);
 });
 

@@ -7,13 +7,13 @@ import { type TestContext, test } from "node:test";
 import { rewrite } from "../../services/history/compaction/rewrite.js";
 import { isRewriteDraft, nameIn } from "../../services/history/compaction/rewrite-draft.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
-import { packedPath, tenuresOf } from "../../services/history/retention/retention.js";
+import { lifetimesOf, packedPath } from "../../services/history/retention/retention.js";
 import { NewPack, OvertakenError } from "../../services/history/writers/new-pack.js";
 import { type Core, ioError, type Tamper, World } from "../support/core.js";
-import { retire } from "./cold/scene.js";
-import { beside, FAST, filesWith, forgetAtOnce, numbersOf, purge } from "./forget/scene.js";
+import { retire } from "./cold/fixture.js";
+import { at, contentOf, Edits, readOf } from "./deltas/edits.js";
+import { beside, FAST, filesWith, forgetAtOnce, numbersOf, purge } from "./forget/fixture.js";
 import { assertClosed, assertHeads, assertTidy, keptOf, pack, policy, prune, textOf, upTo } from "./kept.js";
-import { at, contentOf, Edits, readOf } from "./loans/edits.js";
 
 /** One pack has four revisions of `a`, of which two have expired. */
 async function start(t: TestContext, tamper: Tamper = {}) {
@@ -118,7 +118,8 @@ test("H16: a draft that is renamed while its path is forgotten is not taken for 
 
 test("a rewrite that has begun in format 2 does not count in format 3", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core({ ...FAST, format: 2 }), await world.core({ ...FAST, format: 2 })];
+  const core = await world.core({ ...FAST, format: 2 });
+  const other = await world.core({ ...FAST, format: 2 });
   await core.write("a", textOf("a", 1));
   await core.history.compact();
   const { manifest } = await core.history.manifests.current();
@@ -130,19 +131,21 @@ test("a rewrite that has begun in format 2 does not count in format 3", async (t
 
 test("H15: a revision stays if a pack that has come during the rewrite borrows from it", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
   await beside([other], core.history.upgrade());
   const edits = new Edits(other);
   await edits.write("a", randomBytes(100_000));
   await pack(other);
   const { manifest } = await core.history.manifests.current();
-  const [dependencies, throttle] = [Reflect.get(core.history, "dependencies"), new Throttle(0)];
-  const { stretches } = await packedPath(dependencies, manifest, at("a"), undefined, throttle);
+  const dependencies = Reflect.get(core.history, "dependencies");
+  const throttle = new Throttle(0);
+  const { ranges } = await packedPath(dependencies, manifest, at("a"), undefined, throttle);
   atEachRewrite(t, core, async () => {
     await edits.append("a", "more");
     await pack(other);
   });
-  const wanted = { sources: manifest.packs, expired: tenuresOf(manifest, at("a"), stretches), isErasure: true };
+  const wanted = { sources: manifest.packs, expired: lifetimesOf(manifest, at("a"), ranges), isErasure: true };
   await assert.rejects(rewrite(dependencies, manifest, { ...wanted, throttle, nowMs: Date.now() }), OvertakenError);
   assert.deepEqual(await readOf(core, await contentOf(core, "a", 2)), edits.live.get("a"));
 });

@@ -6,16 +6,16 @@ import type { FilePath } from "../../services/model/path.js";
 import { RevisionRemovedError } from "../../services/read/query/removed.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { toRemove, toWrite } from "../support/core.js";
-import { check, checkAgain, checkRequest, follow, prepare, write } from "./course.js";
 import { atEachStep, Site, type Work } from "./each-step.js";
-import { forgetAtOnce, numbersOf, purge } from "./forget/scene.js";
+import { forgetAtOnce, numbersOf, purge } from "./forget/fixture.js";
 import { assertHeads, assertTidy, keptOf, policy, prune, upTo } from "./kept.js";
+import { check, checkAgain, checkRequest, follow, prepare, write } from "./scenario.js";
 
-const COURSE = { prepare, follow };
+const SCENARIO = { prepare, follow };
 
 atEachStep(
   "H1-H8: a power cut at any step loses nothing and leaks nothing",
-  COURSE,
+  SCENARIO,
   1,
   async ({ site, step, answered }) => {
     site.cut(step);
@@ -28,7 +28,7 @@ atEachStep(
 
 atEachStep(
   "H8: nor does a kill, then a power cut when the next replica first removes a source",
-  COURSE,
+  SCENARIO,
   2,
   async ({ site, step, answered }) => {
     const removed = Promise.withResolvers<void>();
@@ -48,7 +48,7 @@ atEachStep(
 
 atEachStep(
   "H1-H8: nor does a replica that stops at any step, is taken for dead, and goes on late",
-  COURSE,
+  SCENARIO,
   2,
   async ({ site, answered, resume }) => {
     const next = await site.survivor();
@@ -60,12 +60,17 @@ atEachStep(
   },
 );
 
-atEachStep("H1-H8: nor does a volume that is full from any step on", COURSE, 3, async ({ site, answered, resume }) => {
-  site.disk.isFull = true;
-  await resume();
-  site.disk.isFull = false;
-  await check(await site.survivor(), answered);
-});
+atEachStep(
+  "H1-H8: nor does a volume that is full from any step on",
+  SCENARIO,
+  3,
+  async ({ site, answered, resume }) => {
+    site.disk.isFull = true;
+    await resume();
+    site.disk.isFull = false;
+    await check(await site.survivor(), answered);
+  },
+);
 
 /** A volume of format 2 with packed and unpacked changes gets format 3. */
 const UPGRADING: Work = {
@@ -111,7 +116,7 @@ atEachStep("and a replica that stops at any step of it, and goes on late", UPGRA
 });
 
 /** Merges of head tables, a build of them, and retention by `due`. */
-const TENDING: Work = {
+const MAINTENANCE: Work = {
   format: 3,
   prepare: async (engine) => {
     await engine.history.setPolicies(() => [policy({ last: 2 })]);
@@ -120,7 +125,7 @@ const TENDING: Work = {
     for (const revision of upTo(4, 2)) await write(engine, revision);
   },
   follow: async (engine) => {
-    await engine.history.tend();
+    await engine.history.runPeriodic();
     await engine.history.buildHeads();
     await engine.history.compact({ mergeAll: true });
   },
@@ -128,13 +133,13 @@ const TENDING: Work = {
 
 atEachStep(
   "H12-H14: nor does a power cut at any step of the work on head tables",
-  TENDING,
+  MAINTENANCE,
   5,
   async ({ site, step }) => {
     site.cut(step);
     const next = await site.survivor();
     await assertHeads(next.history);
-    await next.history.tend();
+    await next.history.runPeriodic();
     assert.deepEqual(await keptOf(next, "a"), [3, 4]);
     await next.history.compact();
     await assertTidy(next);

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Core, World } from "../support/core.js";
-import { submit, writing } from "../trees/course.js";
-import { beside, FAST, purge } from "./forget/scene.js";
-import { snap, textIn, until } from "./snapshots/scene.js";
+import { submit, writing } from "../trees/scenario.js";
+import { beside, FAST, purge } from "./forget/fixture.js";
+import { snap, textIn, until } from "./snapshots/fixture.js";
 
 const CALLS: Record<string, (core: Core) => Promise<unknown>> = {
   "a large transaction": (core) => submit(core, { intents: [], large: writing({ hot: "synced" }) }, ""),
@@ -14,7 +14,8 @@ const CALLS: Record<string, (core: Core) => Promise<unknown>> = {
 for (const [what, call] of Object.entries(CALLS))
   test(`${what} that waits for a barrier lets a snapshot end its instant`, async (t) => {
     const world = await World.start(t);
-    const [core, other] = [await world.core({ ...FAST, deadMs: 5_000 }), await world.core(FAST)];
+    const core = await world.core({ ...FAST, deadMs: 5_000 });
+    const other = await world.core(FAST);
     const { manifests } = core.history;
     await core.write("data", "before");
     // The snapshot has struck its instant, and waits for `other` to note that.
@@ -32,12 +33,13 @@ for (const [what, call] of Object.entries(CALLS))
 
 test("the timer of a younger replica leaves its purge and its prune alone", async (t) => {
   const world = await World.start(t);
-  const [oldest, younger] = [await world.core(FAST), await world.core(FAST)];
+  const oldest = await world.core(FAST);
+  const younger = await world.core(FAST);
   await younger.write("secret", "password");
   await younger.remove("secret");
   const { barrier } = younger.history;
   const note = barrier.note.bind(barrier);
-  t.mock.method(barrier, "note", () => younger.history.tend().then(note));
+  t.mock.method(barrier, "note", () => younger.history.runPeriodic().then(note));
   assert.deepEqual((await beside([oldest], purge(younger, "secret"))).remaining, []);
   await younger.write("other", "1");
   await beside([oldest], younger.history.applyRetention({ path: "", dryRun: false }));

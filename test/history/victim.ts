@@ -2,8 +2,8 @@
 import { writeSync } from "node:fs";
 import type { Volume } from "../../services/volume/volume.js";
 import { startCore } from "../support/core.js";
-import { follow, prepare } from "./course.js";
 import { INLINE } from "./kept.js";
+import { follow, prepare } from "./scenario.js";
 
 const [root = "", redis = "", step] = process.argv.slice(2);
 let isCounting = false;

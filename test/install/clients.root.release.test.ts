@@ -109,7 +109,8 @@ for (const { name, missing, cwd } of languages()) {
 
     const [fromPackage, fromGit, run] = blocksOf(readme, "sh");
     // The same path for both, since compilers tell their results apart by the paths of the sources.
-    const [home, compiled] = [path.join(await tempDir(cleanup), "home"), await tempDir(cleanup)];
+    const home = path.join(await tempDir(cleanup), "home");
+    const compiled = await tempDir(cleanup);
     const GOCACHE =
       name === "go" ? (await shell('PATH="$PATH:/usr/local/go/bin" go env GOCACHE', ROOT)).trim() : undefined;
     const caches = IS_TIMED ? {} : { GOCACHE, CARGO_TARGET_DIR: compiled };

@@ -16,7 +16,8 @@ import { bootDebian } from "./systemd.js";
 
 test("the archive in containers", { ...SLOW, skip: whyNoTool("buildah", "mmdebstrap", "ip") }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const [images, packages] = [await Images.withBase(cleanup), await builtPackages(cleanup, ["archive"])];
+  const images = await Images.withBase(cleanup);
+  const packages = await builtPackages(cleanup, ["archive"]);
   const beginMs = performance.now();
   await images.build(packages);
   const tookMs = performance.now() - beginMs;

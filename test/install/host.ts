@@ -34,7 +34,8 @@ export interface Host {
 }
 
 export async function newHost(cleanup: Cleanup): Promise<Host> {
-  const [memory, disk] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const memory = await tempVolume(cleanup);
+  const disk = await tempVolume(cleanup);
   const packages = await builtPackages(cleanup, ["archive"]);
   const unshare = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
   const machine = startCommand(cleanup, [...unshare, ...BASH, MACHINE, memory, packages, ROOT, disk]);

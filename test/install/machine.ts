@@ -18,13 +18,13 @@ export const SLOW = { timeout: 30 * 60_000 };
 export const WEB_ADDRESS = "https://git.example/team/safefile";
 const WAIT_MS_MAX = 120_000;
 
-export interface Place {
+export interface Location {
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
 }
 
 /** Runs a command to its end and returns its stdout. A failure has all its output in the message. */
-export function run(words: readonly string[], { cwd = ROOT, env }: Partial<Place> = {}): Promise<string> {
+export function run(words: readonly string[], { cwd = ROOT, env }: Partial<Location> = {}): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = execFile(words[0]!, words.slice(1), { cwd, env, maxBuffer: 1 << 26 }, (error, stdout, stderr) =>
       error
@@ -37,7 +37,7 @@ export function run(words: readonly string[], { cwd = ROOT, env }: Partial<Place
 }
 
 export const BASH = ["bash", "--norc", "-euo", "pipefail", "-c"] as const;
-export const shell = (script: string, place?: Partial<Place>, ...args: string[]): Promise<string> =>
+export const shell = (script: string, place?: Partial<Location>, ...args: string[]): Promise<string> =>
   run([...BASH, script, "bash", ...args], place);
 
 /** Repeats `attempt` until it succeeds. */
@@ -70,7 +70,7 @@ export function outside(): NodeJS.ProcessEnv {
 }
 
 /** An empty project in an empty HOME, and so without a cache. Global packages go below the project, too. */
-export async function newUser(cleanup: Cleanup, variables: NodeJS.ProcessEnv): Promise<Place> {
+export async function newUser(cleanup: Cleanup, variables: NodeJS.ProcessEnv): Promise<Location> {
   const HOME = await tempVolume(cleanup);
   const cwd = path.join(HOME, "my project");
   await mkdir(path.join(cwd, "node_modules"), { recursive: true });

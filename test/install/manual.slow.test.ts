@@ -7,7 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { MAIN } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { chapters, type Example, examplesOf } from "./examples.js";
-import { BASH, codeOf, outside, type Place, ROOT, shell } from "./machine.js";
+import { BASH, codeOf, type Location, outside, ROOT, shell } from "./machine.js";
 
 const WORDS_MAX = 30_000;
 const README_LINES_MAX = 130;
@@ -47,7 +47,7 @@ class Reader {
 
   constructor(
     private readonly cleanup: Cleanup,
-    readonly place: Place,
+    readonly place: Location,
   ) {}
 
   async type({ mark, code }: Example): Promise<void> {
@@ -76,7 +76,8 @@ class Reader {
 
 async function newReader(cleanup: Cleanup): Promise<Reader> {
   const home = await tempVolume(cleanup);
-  const [bin, cwd] = [`${home}/bin`, `${home}/practice`];
+  const bin = `${home}/bin`;
+  const cwd = `${home}/practice`;
   for (const each of [bin, cwd]) mkdirSync(each);
   const programs = { safefile: MAIN, "safefile-server": `${ROOT}/dist/services/server/main.js` };
   for (const [name, main] of Object.entries(programs))

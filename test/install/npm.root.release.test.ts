@@ -6,7 +6,18 @@ import test, { type TestContext } from "node:test";
 import { VERSION } from "../../services/model/version.js";
 import { startCommand } from "../demo/program.js";
 import { Cleanup } from "../support/cleanup.js";
-import { BASH, builtPackages, codeOf, freshClone, newUser, type Place, ROOT, report, SLOW, shell } from "./machine.js";
+import {
+  BASH,
+  builtPackages,
+  codeOf,
+  freshClone,
+  type Location,
+  newUser,
+  ROOT,
+  report,
+  SLOW,
+  shell,
+} from "./machine.js";
 
 const CLIENT_README = "clients/typescript/README.md";
 const [FROM_CLONE = "", SERVE = ""] = codeOf("README.md", "npm install").split("\n");
@@ -15,7 +26,7 @@ test("a new user installs", SLOW, async (t) => {
   const shared = Cleanup.of(t);
   const PACKAGES = await builtPackages(shared, ["server", "cli", "client", "archive"]);
   const REPOSITORY = `file://${await freshClone(shared)}`;
-  const install = async (t: TestContext, cleanup: Cleanup, name: string, script: string): Promise<Place> => {
+  const install = async (t: TestContext, cleanup: Cleanup, name: string, script: string): Promise<Location> => {
     const user = await newUser(cleanup, { PACKAGES, REPOSITORY });
     const beginMs = performance.now();
     user.env.PATH = await shell(`{\n${script}\n} >&2; printf %s "$PATH"`, user);
@@ -98,9 +109,9 @@ test("a new user installs", SLOW, async (t) => {
     });
 });
 
-const notesOf = (user: Place): Promise<string> => readFile(path.join(user.cwd, "data/team/notes.txt"), "utf8");
+const notesOf = (user: Location): Promise<string> => readFile(path.join(user.cwd, "data/team/notes.txt"), "utf8");
 
-async function serve(cleanup: Cleanup, { cwd, env }: Place): Promise<string> {
+async function serve(cleanup: Cleanup, { cwd, env }: Location): Promise<string> {
   const words = [...BASH, SERVE.replace("safefile-server", "exec safefile-server")];
   const server = startCommand(cleanup, words, {
     cwd,
@@ -111,7 +122,7 @@ async function serve(cleanup: Cleanup, { cwd, env }: Place): Promise<string> {
   return (await server.waitFor(/^Safefile is ready at (\S+)\. /m))[1]!;
 }
 
-async function quickStart(user: Place, address: string): Promise<void> {
+async function quickStart(user: Location, address: string): Promise<void> {
   user.env.SAFEFILE_ADDRESS = address;
   await shell(codeOf("README.md", "safefile capture"), user);
   assert.equal(await shell("cat data/old.txt", user), "precious\n");
@@ -123,7 +134,7 @@ async function quickStart(user: Place, address: string): Promise<void> {
 }
 
 /** These need the command's manifest, its thread, and the packages outside its bundle. */
-async function loadsEverything(user: Place): Promise<void> {
+async function loadsEverything(user: Location): Promise<void> {
   assert.ok((await shell("safefile --version", user)).includes(VERSION));
   assert.match(await shell("mkdir -p probe; safefile doctor probe || true", user), /rename/);
   await shell("safefile mcp --agent test", user);

@@ -49,7 +49,8 @@ test("after a script has ruined a quarter of a share", {
   await timed(
     `export RESTIC_PASSWORD=test; ${restic} init; ${restic} backup ${SHARE}; ${restic} restore latest --target /mnt/by-restic`,
   );
-  const [original, byRestic] = [await stateOf(SHARE), await stateOf(`/mnt/by-restic${SHARE}`)];
+  const original = await stateOf(SHARE);
+  const byRestic = await stateOf(`/mnt/by-restic${SHARE}`);
   // Before 0.16, restic changes the target of a link that is not UTF-8. There the original decides.
   const isSpoilt = (line: string) => /\/soft\tl .*\\x(fc|e9)/.test(line);
   assert.deepEqual(
@@ -106,7 +107,8 @@ test("after a script has ruined a quarter of a share", {
   const assertRuined = async () => assert.ok(onlyIn(original, await stateOf(SHARE)).length > Number(FILES) / 4);
   const assertAsItWas = async (): Promise<void> => {
     const found = await stateOf(SHARE);
-    const [lost, extra] = [onlyIn(original, found).slice(0, 20), onlyIn(found, original).slice(0, 20)];
+    const lost = onlyIn(original, found).slice(0, 20);
+    const extra = onlyIn(found, original).slice(0, 20);
     assert.deepEqual({ lost, extra }, { lost: [], extra: [] });
     const [first, ...lines] = (await root(`cat ${SHARE}/logs/app.log`)).split("\n");
     assert.deepEqual([first, lines.length > 0, lines.every((line, at) => line === `${at + 1}`)], ["begun", true, true]);

@@ -108,7 +108,7 @@ for (const [noun, build] of Object.entries(KINDS)) {
       rmSync(`${root}/.safefile/${directory}/${core.incarnation.id}`, { force: true });
     quota.fill("bytes", "inodes");
     await next.jobs.cancel(job);
-    await next.jobs.look();
+    await next.jobs.poll();
     await until(PATIENCE, async () => (await status()).endTimeMs);
     const { progress, takeovers, fruitless } = await status();
     assert.deepEqual([progress.state, takeovers, fruitless], ["CANCELLED", 1, 0]);

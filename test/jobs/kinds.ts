@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { CaptureState, type ReasonName, RestoreState, type SafefileClient, TreeJobState } from "@safefile/client";
 import { collect } from "../clients/fake-server.js";
 import { now, start, until } from "../restore/jobs.js";
-import { shown } from "../trees/scene.js";
+import { shown } from "../trees/fixture.js";
 
 const HOUR_MS = 3_600_000;
 

@@ -34,16 +34,16 @@ export class Caller {
     while (!until.aborted) {
       const path = this.paths[Math.floor(Math.random() * this.paths.length)] as string;
       // The lower half of the dice only reads.
-      const dice = Math.random() * (resting.has(path) ? 0.5 : 1);
+      const rng = Math.random() * (resting.has(path) ? 0.5 : 1);
       if (Math.random() < 0.05) this.at += 1;
-      if (dice < 0.3) await this.read(path);
-      else if (dice < 0.42) await this.stat(path);
-      else if (dice < 0.46) await this.list();
-      else if (dice < 0.5) await this.newest(path);
-      else if (dice < 0.53) await this.crowd(Math.random() < 0.5 ? "write" : "append", path);
-      else if (dice < 0.62) await this.change("write", path, null);
-      else if (dice < 0.8) await this.change("write", path, this.seen.get(path) ?? 0);
-      else if (dice < 0.97) await this.change("append", path, Math.random() < 0.5 ? null : (this.seen.get(path) ?? 0));
+      if (rng < 0.3) await this.read(path);
+      else if (rng < 0.42) await this.stat(path);
+      else if (rng < 0.46) await this.list();
+      else if (rng < 0.5) await this.newest(path);
+      else if (rng < 0.53) await this.crowd(Math.random() < 0.5 ? "write" : "append", path);
+      else if (rng < 0.62) await this.change("write", path, null);
+      else if (rng < 0.8) await this.change("write", path, this.seen.get(path) ?? 0);
+      else if (rng < 0.97) await this.change("append", path, Math.random() < 0.5 ? null : (this.seen.get(path) ?? 0));
       else await this.change("remove", path, null);
     }
   }

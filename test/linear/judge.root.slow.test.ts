@@ -7,9 +7,9 @@ const judge = Judge.build();
 const skip = typeof judge === "string" ? judge : false;
 
 /** One call by its own caller, from one moment to another; the end is null when there was no answer. */
-type Told = readonly [start: number, end: number | null, asked: Partial<Asked>, answer: Answer | null];
+type Reported = readonly [start: number, end: number | null, asked: Partial<Asked>, answer: Answer | null];
 
-function historyOf(calls: readonly Told[]): History {
+function historyOf(calls: readonly Reported[]): History {
   const history = new History();
   for (const [caller, [start, end, asked, answer]] of calls.entries())
     history.calls.push({ path: "a", do: "read", if: null, caller, start, end, answer, ...asked } satisfies Call);
@@ -20,11 +20,11 @@ const file = (revision: number, text: string): Answer => ({ revision, sha256: sh
 const made = (revision: number, text: string, before: number): Answer => ({ ...file(revision, text), before });
 const NOTHING: Answer = { revision: 0, sha256: "" };
 
-const FIRST: Told = [0, 1, { do: "write", text: "x" }, made(1, "x", 0)];
-const SECOND: Told = [2, 5, { do: "append", text: "y" }, made(2, "xy", 1)];
-const REMOVED: Told = [6, 7, { do: "remove" }, { revision: 3, sha256: "", before: 2 }];
+const FIRST: Reported = [0, 1, { do: "write", text: "x" }, made(1, "x", 0)];
+const SECOND: Reported = [2, 5, { do: "append", text: "y" }, made(2, "xy", 1)];
+const REMOVED: Reported = [6, 7, { do: "remove" }, { revision: 3, sha256: "", before: 2 }];
 
-const SOUND: Readonly<Record<string, readonly Told[]>> = {
+const SOUND: Readonly<Record<string, readonly Reported[]>> = {
   "a read sees a change that is under way, or does not": [
     FIRST,
     SECOND,
@@ -56,7 +56,7 @@ const SOUND: Readonly<Record<string, readonly Told[]>> = {
   ],
 };
 
-const UNSOUND: Readonly<Record<string, readonly Told[]>> = {
+const UNSOUND: Readonly<Record<string, readonly Reported[]>> = {
   "a stale read": [FIRST, SECOND, [6, 7, {}, file(1, "x")]],
   "a stale listing": [FIRST, SECOND, REMOVED, [8, 9, {}, file(2, "xy")]],
   "one reader after the other, and back": [FIRST, SECOND, [2, 3, {}, file(2, "xy")], [4, 5, {}, file(1, "x")]],

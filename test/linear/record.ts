@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster, type Place, type Running } from "../crash/cluster.js";
+import { Cluster, type Placement, type Running } from "../crash/cluster.js";
 import { RETIRING, Resting } from "../crash/resting.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { Caller } from "./caller.js";
@@ -19,20 +19,20 @@ export interface Recording {
   /** Seconds between two kills of a replica, which is restarted each time. */
   readonly killSeconds: number;
   /** Where the two replicas run, and other settings of theirs. */
-  readonly places?: readonly Place[];
+  readonly places?: readonly Placement[];
   readonly config?: Readonly<Record<string, unknown>>;
   readonly allowsGaps?: boolean;
   /** What happens in turn instead of kills alone. */
-  readonly mishaps?: readonly Mishap[];
+  readonly faults?: readonly Fault[];
 }
 
-export interface Mishap {
+export interface Fault {
   readonly name: string;
   /** Resolves when it is over. Replicas that have ended are started again then. */
   happen(cluster: Cluster): Promise<unknown>;
 }
 
-const KILLS: readonly Mishap[] = [0, 1].map((at) => ({
+const KILLS: readonly Fault[] = [0, 1].map((at) => ({
   name: "kill",
   happen: (cluster) => (cluster.running[at] as Running).replica.kill(),
 }));
@@ -58,9 +58,9 @@ export interface Recorded {
 /** Lets callers change and read a few files through two replicas, which retire batons and are killed in turn. */
 export async function record(cleanup: Cleanup, recording: Recording): Promise<Recorded> {
   const cluster = await Cluster.start(cleanup, 2, { ...RETIRING, ...recording.config }, recording.places);
-  const { mishaps = KILLS } = recording;
+  const { faults = KILLS } = recording;
   const disturb = async (done: AbortSignal) => {
-    const happened = await happenInTurn(cluster, mishaps, recording, done);
+    const happened = await happenInTurn(cluster, faults, recording, done);
     await answering(cluster);
     return happened;
   };
@@ -76,7 +76,8 @@ export async function recordAt(
 ): Promise<Omit<Recorded, "cluster">> {
   const clients = () => site.clients;
   const names = Array.from({ length: paths }, (_, at) => `file-${at}`);
-  const [done, end] = [new AbortController(), new AbortController()];
+  const done = new AbortController();
+  const end = new AbortController();
   cleanup.defer(() => {
     done.abort();
     end.abort();
@@ -125,18 +126,18 @@ interface Happened {
 
 async function happenInTurn(
   cluster: Cluster,
-  mishaps: readonly Mishap[],
+  faults: readonly Fault[],
   { seconds, killSeconds }: Pick<Recording, "seconds" | "killSeconds">,
   until: AbortSignal,
 ): Promise<Happened[]> {
   const untilMs = performance.now() + seconds * 1000;
   const happened: Happened[] = [];
   for (;;) {
-    const isOwed = happened.length < mishaps.length;
+    const isOwed = happened.length < faults.length;
     const leftMs = isOwed ? Number.POSITIVE_INFINITY : untilMs - performance.now();
     await sleep(Math.max(0, Math.min(leftMs, killSeconds * 1000)));
     if (until.aborted || (!isOwed && performance.now() >= untilMs)) return happened;
-    const { name, happen } = mishaps[happened.length % mishaps.length] as Mishap;
+    const { name, happen } = faults[happened.length % faults.length] as Fault;
     happened.push({ name, atNs: nowNs() });
     await happen(cluster);
     // Otherwise the pause that this mishap causes would count for the next one.

@@ -8,7 +8,7 @@ const LATE_MS_MAX = 30_000 * Number(process.env.SLOWNESS || 1);
 
 /** Watches all changes while replicas are killed, and compares the events with the history of each path. */
 export class Watched {
-  private readonly told = new Map<string, { readonly name: string; readonly gapsBefore: number }[]>();
+  private readonly reported = new Map<string, { readonly name: string; readonly gapsBefore: number }[]>();
   /** How often the service said that changes may have been missed. */
   gaps = 0;
 
@@ -41,7 +41,7 @@ export class Watched {
 
   private add(revision: Revision): void {
     const { path } = revision;
-    this.told.set(path, [...(this.told.get(path) ?? []), { name: named(revision), gapsBefore: this.gaps }]);
+    this.reported.set(path, [...(this.reported.get(path) ?? []), { name: named(revision), gapsBefore: this.gaps }]);
   }
 
   /** Where the events of a path and its history differ, one line for each path. */
@@ -52,7 +52,8 @@ export class Watched {
       const history: string[] = [];
       for await (const revision of client.revisions(path)) history.unshift(named(revision));
       const untilMs = performance.now() + LATE_MS_MAX;
-      while (this.told.get(path)?.at(-1)?.name !== history.at(-1) && performance.now() < untilMs) await sleep(PAUSE_MS);
+      while (this.reported.get(path)?.at(-1)?.name !== history.at(-1) && performance.now() < untilMs)
+        await sleep(PAUSE_MS);
       const problem = this.firstDifference(path, history);
       if (problem) problems.push(`${path}: a watcher was ${problem}`);
     }
@@ -62,7 +63,7 @@ export class Watched {
   private firstDifference(path: string, history: readonly string[]): string | undefined {
     let next = 0;
     let gaps = 0;
-    for (const { name, gapsBefore } of this.told.get(path) ?? []) {
+    for (const { name, gapsBefore } of this.reported.get(path) ?? []) {
       if (this.allowsGaps && gapsBefore > gaps) next = Math.max(next, history.indexOf(name));
       if (name !== history[next]) return `told ${name}, and it is ${history[next]}`;
       next += 1;

@@ -17,26 +17,28 @@ function filled(budget: Budget, count: number, name: keyof typeof CACHES = "reco
 
 test("I14: caches keep their own limits, and shrink together when work needs the memory", () => {
   const budget = new Budget(512 * MIB);
-  const [large, small] = [filled(budget, 80), filled(budget, 20)];
+  const large = filled(budget, 80);
+  const small = filled(budget, 20);
   large.set("80", 80);
   budget.fitCaches();
   assert.deepEqual([large.sizeBytes, small.sizeBytes, large.peek("0")], [80 * MIB, 20 * MIB, undefined]);
   large.get("1");
   {
-    using _drawn = budget.draw("rewrite", (budget.roomBytes - 100 * MIB) / 1024);
-    assert(budget.hasRoom("compaction"));
+    using _drawn = budget.draw("rewrite", (budget.availableBytes - 100 * MIB) / 1024);
+    assert(budget.hasSpace("compaction"));
     budget.fitCaches();
     assert.deepEqual([large.sizeBytes, small.sizeBytes], [40 * MIB, 10 * MIB]);
     assert.deepEqual([large.peek("1"), large.peek("2")], [1, undefined]);
     using _step = budget.draw("compaction");
-    assert(!budget.hasRoom("compaction"));
+    assert(!budget.hasSpace("compaction"));
   }
-  assert(Math.abs(budget.freeBytes - budget.roomBytes) < 1);
+  assert(Math.abs(budget.freeBytes - budget.availableBytes) < 1);
 });
 
 test("I14: a cache does not grow with the age of the process: entries that nobody uses go", () => {
   const budget = new Budget(512 * MIB);
-  const [cache, lasting] = [filled(budget, 10), filled(budget, 10, "seenFiles")];
+  const cache = filled(budget, 10);
+  const lasting = filled(budget, 10, "seenFiles");
   budget.nowMs = CACHES.records.idleMs;
   cache.get("3");
   budget.nowMs += 1;
@@ -46,7 +48,8 @@ test("I14: a cache does not grow with the age of the process: entries that nobod
 
 test("I14: the governor lets go of small and of emptied caches, which would pile up with each read and each pack", (t) => {
   const budget = new Budget(512 * MIB);
-  const [large, small] = [filled(budget, 2), new Cache<string, number>("records", { budget, limit: MIB })];
+  const large = filled(budget, 2);
+  const small = new Cache<string, number>("records", { budget, limit: MIB });
   small.set("a", 1);
   const shrink = t.mock.method(Cache.prototype, "shrink");
   const lookedAt = (): unknown[] => {
@@ -81,7 +84,7 @@ test("I14: the fuller the process, the less garbage it may keep; at the limit it
   });
   const look = (rssMb: number, laterMs = 100) => {
     Object.assign(state, { rssMb, nowMs: state.nowMs + laterMs });
-    governor.look();
+    governor.poll();
     return [state.percent, budget.isTight, state.collections, cache.sizeBytes / MIB];
   };
   assert.deepEqual(look(300), [100, false, 0, 64]);

@@ -29,12 +29,12 @@ test("I14: the largest transaction fits the default budget beside background wor
   {
     using _step = memory.draw("compaction");
     using _largest = transactionOf(TREE_PATHS_MAX);
-    assert(!memory.hasRoom("compaction"));
+    assert(!memory.hasSpace("compaction"));
     assert.throws(() => transactionOf(TREE_PATHS_MAX / 2), FULL);
   }
   memory.bytesMax = 256 * MIB;
   assert.throws(() => transactionOf(TREE_PATHS_MAX), TOO_LARGE);
-  assert.equal(memory.freeBytes, memory.roomBytes);
+  assert.equal(memory.freeBytes, memory.availableBytes);
 });
 
 test("I14: an identity that has taken all memory for calls does not shut out another", () => {
@@ -49,9 +49,9 @@ test("I14: no kind of call exceeds the budget, whether that is set or not", () =
   for (const setting of [undefined, 512 * MIB]) {
     governorOf(memory, setting, () => undefined);
     for (const name of Object.keys(CALLS) as (keyof typeof CALLS)[])
-      assert.throws(() => drawFor(OWN_WORK, name, memory.roomBytes / CALLS[name].unitBytes), TOO_LARGE, name);
+      assert.throws(() => drawFor(OWN_WORK, name, memory.availableBytes / CALLS[name].unitBytes), TOO_LARGE, name);
   }
-  assert.equal(memory.freeBytes, memory.roomBytes);
+  assert.equal(memory.freeBytes, memory.availableBytes);
 });
 
 test("I14: at a replica's limit a diff is refused, an upload waits for its turn, and small calls go on", async (t) => {

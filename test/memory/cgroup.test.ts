@@ -34,5 +34,5 @@ test("a replica gets a heap that holds its budget, and admits no more work than 
   assert(Number(execFileSync(process.execPath, asked)) >= budgetBytesOf(memoryBytesMax));
   const budget = new Budget(0);
   governorOf(budget, memoryBytesMax, () => undefined);
-  assert(budget.roomBytes < budget.heapBytesMax && Number.isFinite(budget.heapBytesMax));
+  assert(budget.availableBytes < budget.heapBytesMax && Number.isFinite(budget.heapBytesMax));
 });

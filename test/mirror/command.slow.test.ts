@@ -5,16 +5,16 @@ import test, { type TestContext } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { REPLICA_MAIN } from "../../services/node-arguments.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { flip, stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { jsonLines, safefile } from "../support/cli.js";
 import { startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
-import { Scene } from "./scene.js";
+import { Fixture } from "./fixture.js";
 
 async function served(t: TestContext) {
-  const scene = await Scene.start(t);
+  const scene = await Fixture.start(t);
   const { cleanup, root: volume, redis } = scene.world;
   const config = { mirrorUrl: scene.url, mirrorMs: 10_000, heartbeatMs: 200, audit: "on" };
   const start = async () => {

@@ -10,7 +10,8 @@ const ID = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 for (const refusal of [400, 403, undefined] as const)
   test(`a foreign object that answers ${refusal ?? 200} stops neither shipping, expiry nor a rebuild`, async (t) => {
     const cleanup = Cleanup.of(t);
-    const [origin, s3] = [await Origin.make(cleanup), await FakeS3.start(cleanup)];
+    const origin = await Origin.make(cleanup);
+    const s3 = await FakeS3.start(cleanup);
     await using served = await origin.serve(origin.root, { mirrorUrl: s3.url });
     const { client } = served;
     await client.write("first", Buffer.from("1"));

@@ -18,7 +18,8 @@ const KiB = 1024;
 
 async function served(t: TestContext) {
   const cleanup = Cleanup.of(t);
-  const [volume, second] = [SmallDisk.make(cleanup, "ext4"), SmallDisk.make(cleanup, "ext4")];
+  const volume = SmallDisk.make(cleanup, "ext4");
+  const second = SmallDisk.make(cleanup, "ext4");
   const mirror = `${second.live}/mirror`;
   mkdirSync(mirror);
   giveToOrdinaryUser(mirror);

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { tempDir } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { FakeS3 } from "./fake-s3.js";
-import { NEVER, round, Scene, writesIn } from "./scene.js";
+import { Fixture, NEVER, round, writesIn } from "./fixture.js";
 
 const limits = { mirrorMs: 100 };
 
@@ -20,7 +20,7 @@ function overwrite(file: string): void {
 }
 
 async function shipped(t: TestContext) {
-  const scene = await Scene.start(t);
+  const scene = await Fixture.start(t);
   const one = await scene.member({ limits });
   await one.write("a", "1");
   await one.ship();
@@ -72,8 +72,9 @@ test("a mirror that was put back to an earlier state goes on, and tells", async 
 });
 
 test("I22: of two volumes that have both found the mirror empty, only the one that a rebuild gives is told so", async (t) => {
-  const scene = await Scene.start(t);
-  const [first, second] = [await scene.member(), await scene.member({ root: await tempVolume(scene.world.cleanup) })];
+  const fixture = await Fixture.start(t);
+  const first = await fixture.member();
+  const second = await fixture.member({ root: await tempVolume(fixture.world.cleanup) });
   await first.write("first", "1");
   await second.write("second", "1");
   // So that its state sorts last.
@@ -81,7 +82,7 @@ test("I22: of two volumes that have both found the mirror empty, only the one th
   second.seen.before = (call) => (call.startsWith("put manifests") ? first.ship() : undefined);
   await assert.rejects(second.ship(), /holds the history of another volume/);
   await assert.rejects(second.ship(), /holds the history of another volume/);
-  assert.deepEqual(await scene.newest(first), ["first@1=1"]);
+  assert.deepEqual(await fixture.newest(first), ["first@1=1"]);
 });
 
 test("a put whose answer was lost is not made again, which a locked bucket would refuse", async (t) => {
@@ -103,18 +104,18 @@ test("a put whose answer was lost is not made again, which a locked bucket would
 
 for (const archive of ["GLACIER", "ARCHIVE_ACCESS"] as const)
   test(`files in ${archive} are a problem until a verification has sent them again`, async (t) => {
-    const scene = await Scene.start(t);
-    const s3 = await FakeS3.start(scene.world.cleanup);
-    const one = await scene.member({ url: s3.url, limits });
+    const fixture = await Fixture.start(t);
+    const s3 = await FakeS3.start(fixture.world.cleanup);
+    const one = await fixture.member({ url: s3.url, limits });
     await one.write("a", "1");
     await one.ship();
     for (const object of s3.objects.values()) object.archive = archive;
     await eventually(async () => {
-      await one.mirror.look();
+      await one.mirror.poll();
       assert.match(one.seen.incident ?? "", /has archived packs\/.* `safefile mirror verify`/);
     });
     await assert.rejects(one.ship(), /has archived packs\//);
     await listOf(one.mirror.verify({ allStates: false, dryRun: false }, NEVER));
     await one.ship();
-    assert.deepEqual([await scene.newest(one), (await one.mirror.status()).problem], [["a@1=1"], undefined]);
+    assert.deepEqual([await fixture.newest(one), (await one.mirror.status()).problem], [["a@1=1"], undefined]);
   });

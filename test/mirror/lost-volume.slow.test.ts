@@ -67,7 +67,8 @@ test("a lost volume is refused with the way back, which then works", async (t) =
 
 test("only a new volume needs its mirror to answer", async (t) => {
   const cleanup = Cleanup.of(t);
-  const [root, top] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const root = await tempVolume(cleanup);
+  const top = await tempVolume(cleanup);
   await assert.rejects(check(root, `file://${top}/missing`), /only its mirror can tell.* does not exist/);
   assert.match(await server("s3:/mistyped", root), /^78 mirrorUrl: must be/);
   assert.deepEqual(fs.readdirSync(root), []);
@@ -79,7 +80,8 @@ test("only a new volume needs its mirror to answer", async (t) => {
 
 test("a new volume starts before its mirror's directory is made, unless a mount seems to be missing", async (t) => {
   const cleanup = Cleanup.of(t);
-  const [root, top] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const root = await tempVolume(cleanup);
+  const top = await tempVolume(cleanup);
   fs.mkdirSync(`${top}/mount-point`);
   fs.symlinkSync("mount-point/data", `${top}/link`);
   for (const place of ["mount-point/data", "mount-point/deep/data", "link"])
@@ -90,7 +92,8 @@ test("a new volume starts before its mirror's directory is made, unless a mount 
 
 test("a process whose .safefile is emptied makes no new volume there, and neither does the next one", async (t) => {
   const cleanup = Cleanup.of(t);
-  const [root, mirror] = [await tempVolume(cleanup), await tempVolume(cleanup)];
+  const root = await tempVolume(cleanup);
+  const mirror = await tempVolume(cleanup);
   fs.mkdirSync(`${mirror}/manifests`);
   fs.writeFileSync(`${mirror}/${STATE}`, "a damaged state");
   await using volume = await opened(root);

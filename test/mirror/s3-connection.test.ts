@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { openStore } from "../../services/mirror/stores/open-store.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { namedLocally } from "../support/environment-proxy.js";

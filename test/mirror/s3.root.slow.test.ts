@@ -7,16 +7,16 @@ import { parseMirrorUrl, type S3Location } from "../../services/config/mirror-ur
 import { MirrorReader } from "../../services/mirror/reader.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import { S3Store } from "../../services/mirror/stores/s3-store.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
+import { Fixture } from "./fixture.js";
 import { type Fault, type S3Request, startProxy } from "./proxy.js";
 import { BUCKET, type S3Server, startS3, whyNoS3 } from "./s3.js";
-import { Scene } from "./scene.js";
 import { assertStore, bytesIn, chunksOf } from "./store-contract.js";
 
 const MIB = 1024 * 1024;
@@ -104,11 +104,12 @@ describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
   });
 
   test("a replica is killed in the middle of a round, and another ships, repairs and prunes through faults", async (t) => {
-    const scene = await Scene.start(t);
+    const fixture = await Fixture.start(t);
     const { proxy } = await behindProxy("replicas");
-    const { root: volume, redis } = scene.world;
+    const { root: volume, redis } = fixture.world;
     const config = { mirrorUrl: s3.urlOf("replicas", proxy.url), mirrorMs: 10_000, heartbeatMs: 200 };
-    const start = () => startReplica({ cleanup: scene.world.cleanup, volume, redis: [redis.url], env: s3.env, config });
+    const start = () =>
+      startReplica({ cleanup: fixture.world.cleanup, volume, redis: [redis.url], env: s3.env, config });
     const first = await start();
     await connect(cleanup, first).client.waitForMirror();
     const second = await start();
@@ -124,7 +125,7 @@ describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
     const store = await openStore(s3.urlOf("replicas"));
     cleanup.defer(() => store.close());
     const reader = new MirrorReader(store, []);
-    await eventually(async () => assert.deepEqual(await scene.newest({ reader }), ["a@1=1"]));
+    await eventually(async () => assert.deepEqual(await fixture.newest({ reader }), ["a@1=1"]));
     assert.equal((await client.getMirror()).shipperIncarnation, second.incarnation);
 
     rmSync(stored(volume, "history/packs/*[0-9]")[0]!);
@@ -137,6 +138,6 @@ describe("a mirror in SeaweedFS", { skip: whyNoS3() }, () => {
     proxy.onRequest = undefined;
     assert((await client.pruneMirror()).statesRemoved >= 2n);
     assert.match((await run("mirror", "verify", "--all")).stdout, /^verified 1 state .* no damage/);
-    assert.deepEqual(await scene.newest({ reader }), ["a@1=1", "a@2=2"]);
+    assert.deepEqual(await fixture.newest({ reader }), ["a@1=1", "a@2=2"]);
   });
 });

@@ -6,7 +6,7 @@ import { parseKeys } from "../../services/history/packs/keys.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import { findingsOf, flip, revisionOf, stored } from "../integrity/verify/store.js";
 import { toWrite } from "../support/core.js";
-import { type Member, NEVER, Scene } from "./scene.js";
+import { Fixture, type Member, NEVER } from "./fixture.js";
 
 const COUNT = Number(process.env.SAFEFILE_TEST_MIRROR_DAMAGES ?? 24);
 const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
@@ -36,7 +36,7 @@ const DAMAGES: Readonly<Record<string, (file: string, bytes: Buffer, draw: Draw,
 
 /** Four packs, of which the later ones borrow from the earlier ones. No live file has an older content. */
 async function filled(t: TestContext, draw: Draw, isEncrypted: boolean) {
-  const scene = await Scene.start(t);
+  const scene = await Fixture.start(t);
   const one = await scene.member(isEncrypted ? { packKeys: parseKeys("ef".repeat(32)) } : {});
   await one.history.setPolicies(() => []);
   const contents = new Map<string, Buffer[]>([
@@ -47,7 +47,8 @@ async function filled(t: TestContext, draw: Draw, isEncrypted: boolean) {
   for (let round = 0; round < 4; round++) {
     for (const [path, all] of contents) {
       const bytes = draw.bytes(path === "small" ? 300 : 70_000);
-      const [last, write] = [all.at(-1), toWrite(path, bytes)];
+      const last = all.at(-1);
+      const write = toWrite(path, bytes);
       const isAppend = path === "log" && last && round < 3;
       await one.changeAll([isAppend ? { ...write, kind: "APPEND", source: { from: "append", bytes } } : write]);
       all.push(isAppend ? Buffer.concat([last, bytes]) : bytes);
@@ -95,7 +96,7 @@ test("a read and a merge have a damaged pack fetched, and nothing is given up wh
   flip(first, 30_000);
   flip(first, 100_000);
   await assert.rejects(assertAllThere(one), /damaged/);
-  await one.mirror.selfRepair.tend(NEVER);
+  await one.mirror.selfRepair.repairSuspects(NEVER);
   assert.equal(one.seen.fetched.length, 1);
   await assertAllThere(one);
 

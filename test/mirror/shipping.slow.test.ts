@@ -9,14 +9,14 @@ import { openStore } from "../../services/mirror/stores/open-store.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import type { FilePath } from "../../services/model/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { Quota } from "../history/quota.js";
 import { flip, stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { toWrite } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
 import { tempVolume } from "../support/volume.js";
-import { type Member, NEVER, round, Scene, wholeStates, writesIn } from "./scene.js";
+import { Fixture, type Member, NEVER, round, wholeStates, writesIn } from "./fixture.js";
 
 const DAY_MS = 86_400_000;
 const CALL = { kind: "call", identity: "", method: "WriteFile", paths: ["secret-name"] as string[] } as const;
@@ -24,8 +24,8 @@ const SEAL = { kind: "anchor", anchor: "a" } as const;
 const full = () => new MirrorStoreError("file:///mirror", "written", "no space left on device");
 
 test("changes arrive by themselves, encrypted packs show no path there, and an idle volume sends nothing", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member({ packKeys: parseKeys("ab".repeat(32)), limits: { mirrorMs: 100 } });
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member({ packKeys: parseKeys("ab".repeat(32)), limits: { mirrorMs: 100 } });
   await using chain = new ChainWriter(one.volume, one.incarnation.id, { auditKeepMs: 90 * DAY_MS, auditBytesMax: 1e9 });
   for (const content of ["secret-one", "secret-two"]) {
     await one.write("secret-name", content);
@@ -35,12 +35,12 @@ test("changes arrive by themselves, encrypted packs show no path there, and an i
   }
   await one.history.pin("secret-name" as FilePath, 1, true);
   await round(one);
-  assert.deepEqual(await scene.newest(one), ["secret-name@1=secret-one", "secret-name@2=secret-two"]);
+  assert.deepEqual(await fixture.newest(one), ["secret-name@1=secret-one", "secret-name@2=secret-two"]);
   const [state] = await listOf(wholeStates(one.reader));
   assert.deepEqual(state?.manifest.pins, [{ path: "secret-name", revision: 1 }]);
   const [segment] = await listOf(one.reader.auditSegments());
-  assert.deepEqual(segment?.bytes, readFileSync(stored(scene.world.root, "audit/*/*")[0]!));
-  assert(!scene.bytes().includes("secret"));
+  assert.deepEqual(segment?.bytes, readFileSync(stored(fixture.world.root, "audit/*/*")[0]!));
+  assert(!fixture.bytes().includes("secret"));
   await assert.rejects(new MirrorReader(one.reader.store, []).newest(), /add it to the key file/);
 
   // Neither a barrier nor a seal of the trail is a change.
@@ -59,8 +59,9 @@ test("changes arrive by themselves, encrypted packs show no path there, and an i
 });
 
 test("I22: a shipper that stops at any step leaves a whole state, and does no harm when it wakes up", async (t) => {
-  const scene = await Scene.start(t);
-  const [first, second] = [await scene.member(), await scene.member()];
+  const fixture = await Fixture.start(t);
+  const first = await fixture.member();
+  const second = await fixture.member();
   const expected: string[] = [];
   const change = async (member: Member): Promise<void> => {
     const revision = expected.length / 2 + 1;
@@ -82,7 +83,8 @@ test("I22: a shipper that stops at any step leaves a whole state, and does no ha
     const before = [...expected];
     await change(second);
     await second.history.compact({ mergeAll: true });
-    const [frozen, thaw] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const frozen = Promise.withResolvers<void>();
+    const thaw = Promise.withResolvers<void>();
     first.seen.calls.length = 0;
     first.seen.before = () => {
       if (!step.test(first.seen.calls.join(" "))) return undefined;
@@ -92,18 +94,18 @@ test("I22: a shipper that stops at any step leaves a whole state, and does no ha
     };
     const pruned = first.mirror.prune(NEVER);
     await Promise.race([frozen.promise, pruned.then(() => assert.fail(`${step} has not come`))]);
-    assert.deepEqual(await scene.newest(first), step.source.startsWith("put") ? before : expected, step.source);
+    assert.deepEqual(await fixture.newest(first), step.source.startsWith("put") ? before : expected, step.source);
 
     await change(second);
     await second.mirror.prune(NEVER);
     thaw.resolve();
     await pruned;
-    assert.deepEqual(await scene.newest(second), expected, step.source);
+    assert.deepEqual(await fixture.newest(second), expected, step.source);
   }
 });
 
 test("I22: no state is put while the mirror refuses one of its packs", async (t) => {
-  const one = await (await Scene.start(t)).member();
+  const one = await (await Fixture.start(t)).member();
   const { seen } = one;
   await one.write("a", "1");
   seen.before = () => (seen.calls.at(-1)?.startsWith("put packs") ? Promise.reject(new Error("refused")) : undefined);
@@ -112,41 +114,42 @@ test("I22: no state is put while the mirror refuses one of its packs", async (t)
 });
 
 test("one replica ships, and another takes over when that one is silent or long fails", async (t) => {
-  const scene = await Scene.start(t);
+  const fixture = await Fixture.start(t);
   const limits = { mirrorMs: 100, incarnationDeadMs: 60_000 };
-  const [first, second] = [await scene.member({ limits }), await scene.member({ limits })];
+  const first = await fixture.member({ limits });
+  const second = await fixture.member({ limits });
   await second.write("a", "1");
   await round(first);
-  await second.mirror.look();
+  await second.mirror.poll();
   assert.equal((await second.mirror.status()).shipper, first.incarnation.id);
   assert.deepEqual(second.seen.calls, []);
 
   first.seen.before = () => Promise.reject(new Error("no route"));
   await second.write("a", "2");
   await eventually(async () => {
-    await first.mirror.look();
+    await first.mirror.poll();
     assert.match(first.seen.incident ?? "", /no route\. Changes go on/);
   });
   await round(second);
-  assert.deepEqual(await scene.newest(second), ["a@1=1", "a@2=2"]);
-  await first.mirror.look();
+  assert.deepEqual(await fixture.newest(second), ["a@1=1", "a@2=2"]);
+  await first.mirror.poll();
   assert.equal(first.seen.incident, undefined);
 
-  const third = await scene.member({ limits: { ...limits, incarnationDeadMs: 1 } });
+  const third = await fixture.member({ limits: { ...limits, incarnationDeadMs: 1 } });
   await third.write("a", "3");
   await third.incarnation.beat();
   await round(third);
-  assert.equal((await scene.newest(third)).length, 3);
+  assert.equal((await fixture.newest(third)).length, 3);
 });
 
 test("a mirror that hangs or is gone delays no write, is an incident, and catches up", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member({ limits: { mirrorMs: 100 } });
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member({ limits: { mirrorMs: 100 } });
   await one.write("a", "1");
   const thaw = Promise.withResolvers<void>();
   one.seen.before = (call) => (call.startsWith("put") ? thaw.promise : undefined);
   await eventually(async () => {
-    await one.mirror.look();
+    await one.mirror.poll();
     assert.match(one.seen.incident ?? "", /lags by more than mirrorMs/);
     assert((await one.mirror.status()).pendingBytes > 0);
   });
@@ -155,54 +158,54 @@ test("a mirror that hangs or is gone delays no write, is an incident, and catche
   await one.history.compact({ mergeAll: true });
   thaw.resolve();
   await one.ship();
-  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+  assert.deepEqual(await fixture.newest(one), ["a@1=1", "a@2=2"]);
 
-  renameSync(scene.directory, `${scene.directory}.away`);
+  renameSync(fixture.directory, `${fixture.directory}.away`);
   await assert.rejects(one.ship(), /cannot be listed: the directory does not exist/);
-  renameSync(`${scene.directory}.away`, scene.directory);
-  for (const file of scene.files()) rmSync(file);
+  renameSync(`${fixture.directory}.away`, fixture.directory);
+  for (const file of fixture.files()) rmSync(file);
   await one.ship();
-  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+  assert.deepEqual(await fixture.newest(one), ["a@1=1", "a@2=2"]);
   assert.equal((await one.mirror.status()).problem, undefined);
 });
 
 test("I22: a wait finds a pack that the mirror has lost, and no expiry removes the last whole state", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member();
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member();
   await one.write("a", "1");
   await one.ship();
-  const first = scene.files("packs/*");
+  const first = fixture.files("packs/*");
   await one.write("a", "2");
   await one.ship();
-  for (const file of scene.files("packs/*")) if (!first.includes(file)) rmSync(file);
+  for (const file of fixture.files("packs/*")) if (!first.includes(file)) rmSync(file);
   one.seen.before = (call) => (call.startsWith("put") ? Promise.reject(full()) : undefined);
   await assert.rejects(one.mirror.prune(NEVER), /no space/);
   const [whole] = await listOf(wholeStates(one.reader));
-  assert.deepEqual(await scene.revisionsIn(one.reader, whole!), ["a@1=1"]);
+  assert.deepEqual(await fixture.revisionsIn(one.reader, whole!), ["a@1=1"]);
   one.seen.before = undefined;
   await one.ship();
-  for (const file of scene.files("packs/*")) rmSync(file);
+  for (const file of fixture.files("packs/*")) rmSync(file);
   await one.ship();
-  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+  assert.deepEqual(await fixture.newest(one), ["a@1=1", "a@2=2"]);
 });
 
 test("a mirror goes on after its mount point was empty for some rounds", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member();
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member();
   const change = (content: string) => one.write("a", content).then(one.ship);
   await change("1");
-  renameSync(scene.directory, `${scene.directory}.disk`);
-  mkdirSync(scene.directory);
+  renameSync(fixture.directory, `${fixture.directory}.disk`);
+  mkdirSync(fixture.directory);
   for (const content of ["2", "3"]) await change(content);
-  rmSync(scene.directory, { recursive: true });
-  renameSync(`${scene.directory}.disk`, scene.directory);
+  rmSync(fixture.directory, { recursive: true });
+  renameSync(`${fixture.directory}.disk`, fixture.directory);
   await change("4");
-  assert.equal((await scene.newest(one)).length, 4);
-  assert.equal(stored(scene.world.root, "mirror/offered.*").length, 1);
+  assert.equal((await fixture.newest(one)).length, 4);
+  assert.equal(stored(fixture.world.root, "mirror/offered.*").length, 1);
 });
 
 test("nothing is put into a directory that a link places within the volume", async (t) => {
-  const { directory, url, world } = await Scene.start(t);
+  const { directory, url, world } = await Fixture.start(t);
   mkdirSync(`${world.root}/inside`);
   symlinkSync(`${world.root}/inside`, `${directory}/link`);
   const store = await openStore(`${url}/link`, world.root);
@@ -211,9 +214,9 @@ test("nothing is put into a directory that a link places within the volume", asy
 });
 
 test("I22: the mirror refuses another volume, and a copy that has diverged", async (t) => {
-  const scene = await Scene.start(t);
-  const { cleanup, root } = scene.world;
-  const one = await scene.member();
+  const fixture = await Fixture.start(t);
+  const { cleanup, root } = fixture.world;
+  const one = await fixture.member();
   await one.write("a", "1");
   await one.ship();
   const copy = await tempVolume(cleanup);
@@ -222,8 +225,8 @@ test("I22: the mirror refuses another volume, and a copy that has diverged", asy
   await one.ship();
   const { url } = await startRedis({ cleanup });
   const strangers = [
-    [await scene.member({ root: await tempVolume(cleanup) }), /holds the history of another volume/],
-    [await scene.member({ root: copy, indexUrl: url, lockUrl: url }), /from a copy of this volume/],
+    [await fixture.member({ root: await tempVolume(cleanup) }), /holds the history of another volume/],
+    [await fixture.member({ root: copy, indexUrl: url, lockUrl: url }), /from a copy of this volume/],
   ] as const;
   for (const [stranger, why] of strangers) {
     await assert.rejects(stranger.ship(), why);
@@ -236,19 +239,21 @@ test("I22: the mirror refuses another volume, and a copy that has diverged", asy
   }
   await one.write("a", "3");
   await one.ship();
-  assert.equal((await scene.newest(one)).length, 3);
+  assert.equal((await fixture.newest(one)).length, 3);
 });
 
 test("a pack that is damaged before it arrives holds nothing else back, and the last whole state stays", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member({ limits: { mirrorMs: 100, mirrorKeepMs: 0 } });
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member({ limits: { mirrorMs: 100, mirrorKeepMs: 0 } });
   await one.write("a", "1");
   await one.ship();
   await one.write("b", "1");
   await one.history.barrier.seal();
   await one.history.maintain("packing", undefined, (run) => run.compact());
   const { packs, heads = [] } = one.history.manifests.known.manifest;
-  const [pack, table] = [packs, heads].map((all) => stored(scene.world.root, `history/packs/${all.at(-1)?.name}`)[0]!);
+  const [pack, table] = [packs, heads].map(
+    (all) => stored(fixture.world.root, `history/packs/${all.at(-1)?.name}`)[0]!,
+  );
   const sound = flip(pack!, 81);
   flip(table!, 81);
   await one.write("c", "1");
@@ -257,26 +262,26 @@ test("a pack that is damaged before it arrives holds nothing else back, and the 
   const partial = await one.reader.newest();
   assert.deepEqual([partial?.lost, partial?.manifest.packs.length], [[`packs/${packs.at(-1)?.name}`], 3]);
   const whole = await listOf(wholeStates(one.reader));
-  assert.deepEqual(await scene.revisionsIn(one.reader, whole[0]!), ["a@1=1"]);
+  assert.deepEqual(await fixture.revisionsIn(one.reader, whole[0]!), ["a@1=1"]);
   writeFileSync(pack!, sound);
   await one.ship();
-  assert.deepEqual(await scene.newest(one), ["a@1=1", "b@1=1", "c@1=1"]);
+  assert.deepEqual(await fixture.newest(one), ["a@1=1", "b@1=1", "c@1=1"]);
 });
 
 test("a full volume is shipped, with the contents that its packs leave in objects", async (t) => {
-  const scene = await Scene.start(t);
-  const quota = new Quota(scene.world.root, 8 * 1024 * 1024);
-  const one = await scene.member({ tamper: quota.tamper, packKeys: parseKeys("cd".repeat(32)) });
+  const fixture = await Fixture.start(t);
+  const quota = new Quota(fixture.world.root, 8 * 1024 * 1024);
+  const one = await fixture.member({ tamper: quota.tamper, packKeys: parseKeys("cd".repeat(32)) });
   await one.reserve.fill();
   const content = randomBytes(1536 * 1024);
   await one.write("a", content);
   quota.fill("bytes", "inodes");
   await one.ship();
   quota.lift();
-  assert.equal(scene.files("objects/*").length, 1);
-  assert(!scene.bytes().includes(content.subarray(0, 64)));
-  assert.deepEqual(await scene.newest(one), [`a@1=${content.toString("latin1")}`]);
-  const [object] = stored(scene.world.root, "objects/*/*");
+  assert.equal(fixture.files("objects/*").length, 1);
+  assert(!fixture.bytes().includes(content.subarray(0, 64)));
+  assert.deepEqual(await fixture.newest(one), [`a@1=${content.toString("latin1")}`]);
+  const [object] = stored(fixture.world.root, "objects/*/*");
   flip(object!, 5);
   const [pack] = one.history.manifests.known.manifest.packs;
   assert.deepEqual(await one.mirror.selfRepair.fetch(pack!.name), { result: "fetched" });
@@ -284,8 +289,8 @@ test("a full volume is shipped, with the contents that its packs leave in object
 });
 
 test("a verification finds damage in each kind of file of the mirror, and sends it again", async (t) => {
-  const scene = await Scene.start(t);
-  const one = await scene.member();
+  const fixture = await Fixture.start(t);
+  const one = await fixture.member();
   await using chain = new ChainWriter(one.volume, one.incarnation.id, { auditKeepMs: 90 * DAY_MS, auditBytesMax: 1e9 });
   for (const content of ["1", "2"]) {
     await one.write("a", content);
@@ -305,14 +310,14 @@ test("a verification finds damage in each kind of file of the mirror, and sends 
     for (const damage of [(file: string) => flip(file, 85), (file: string) => flip(file, -1), rmSync]) {
       if (!kind.startsWith("packs") && tried.has(kind)) continue;
       tried.add(kind);
-      damage(scene.files(kind).at(-1)!);
-      const before = scene.bytes();
+      damage(fixture.files(kind).at(-1)!);
+      const before = fixture.bytes();
       assert.deepEqual(
         (await verify(true)).map(({ repaired }) => repaired),
         [false],
         kind,
       );
-      assert.deepEqual(scene.bytes(), before);
+      assert.deepEqual(fixture.bytes(), before);
       assert.deepEqual(
         (await verify(false)).map(({ repaired }) => repaired),
         [true],
@@ -320,6 +325,6 @@ test("a verification finds damage in each kind of file of the mirror, and sends 
       );
       assert.deepEqual(await verify(true), [], kind);
     }
-  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+  assert.deepEqual(await fixture.newest(one), ["a@1=1", "a@2=2"]);
   assert.equal((await verify(true, true)).length, 1, "the damaged state is an earlier one now");
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { MirrorFileMissingError, type MirrorStore } from "../../services/mirror/stores/store.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 
 export async function* chunksOf(bytes: Buffer, failure?: Error): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += 700_000) yield bytes.subarray(at, at + 700_000);
@@ -18,7 +18,8 @@ export async function assertStore(store: MirrorStore, largeBytes: number): Promi
       .map(({ key, sizeBytes }) => `${key} ${sizeBytes}`)
       .sort();
   assert.deepEqual(await listed("packs"), []);
-  const [large, failure] = [randomBytes(largeBytes), new Error("the source is damaged")];
+  const large = randomBytes(largeBytes);
+  const failure = new Error("the source is damaged");
   for (const bytes of [large, large.subarray(0, 10)])
     await assert.rejects(store.put("packs/never", chunksOf(bytes, failure)), failure);
   await assert.rejects(bytesIn(store, "packs/never"), MirrorFileMissingError);
@@ -29,7 +30,8 @@ export async function assertStore(store: MirrorStore, largeBytes: number): Promi
   assert.deepEqual(await listed("packs"), ["packs/a 7", `packs/b ${largeBytes}`]);
   assert.deepEqual(await listed("packs", "packs/a"), [`packs/b ${largeBytes}`]);
   assert.deepEqual(await listed("audit"), ["audit/x/1 9"]);
-  const [found, [entry]] = [await store.stat("packs/b"), await listOf(store.list("packs", undefined, "packs/a"))];
+  const found = await store.stat("packs/b");
+  const [entry] = await listOf(store.list("packs", undefined, "packs/a"));
   assert.deepEqual([found?.sizeBytes, found?.tag, await store.stat("packs/c")], [largeBytes, entry?.tag, undefined]);
   assert(found?.tag && found.storedMs && !found.isArchived);
   for (const key of ["packs/b", "packs/b", "audit/x/1"]) await store.remove(key);

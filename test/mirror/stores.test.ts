@@ -7,7 +7,7 @@ import { mirrorProblem } from "../../services/config/mirror.js";
 import { parseMirrorUrl } from "../../services/config/mirror-url.js";
 import { DirectoryStore } from "../../services/mirror/stores/directory-store.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { sizeOfAll } from "../../services/history/compaction/thrift.js";
+import { sizeOfAll } from "../../services/history/compaction/rewrite-policy.js";
 import { type Load, NO_PERIODS, traffic } from "./traffic.js";
 
 const MINUTE_MS = 60_000;

@@ -4,8 +4,8 @@ import { statSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
 import { Clock } from "../../services/storage/protocol/clock.js";
-import { Dice } from "../locks/leases/dice.js";
-import { Scene } from "./scene.js";
+import { Rng } from "../locks/leases/rng.js";
+import { Fixture } from "./fixture.js";
 
 const KiB = 1024;
 
@@ -27,11 +27,11 @@ export const NO_PERIODS: Partial<Policy> = { hourly: 0, daily: 0, monthly: 0, wi
 /** Returns the bytes that were written, and those of all files that were put into the mirror. */
 export async function traffic(t: TestContext, load: Load) {
   const { rounds, roundMs, compactMs, paths, writesPerRound } = load;
-  const scene = await Scene.start(t);
+  const fixture = await Fixture.start(t);
   const sizes = { inlineBytesMax: 64 * KiB, journalGrowBytes: 1024 * KiB, recordBytesMax: 4096 * KiB };
-  const one = await scene.member({
+  const one = await fixture.member({
     isUnwrapped: true,
-    config: { ...sizes, compactMs, mirrorUrl: scene.url },
+    config: { ...sizes, compactMs, mirrorUrl: fixture.url },
     limits: { mirrorKeepMs: Number.POSITIVE_INFINITY },
   });
   const pass = compressTime();
@@ -39,16 +39,18 @@ export async function traffic(t: TestContext, load: Load) {
   // The volume's clock does not move along.
   t.mock.method(Clock.prototype, "nowMs", async () => Date.now());
   await one.history.setPolicies(() => [{ ...DEFAULT_POLICY, ...load.policy }]);
-  const dice = new Dice(1);
+  const rng = new Rng(1);
   const names = Array.from({ length: paths }, (_, at) => `file-${at}`);
-  let [writtenBytes, packsMax, writes] = [0, 0, 0];
+  let writtenBytes = 0;
+  let packsMax = 0;
+  let writes = 0;
   for (let round = 1; round <= rounds; round++) {
     // Few paths get most of the writes.
     const chosen = new Set<number>();
-    while (chosen.size < writesPerRound) chosen.add(dice.below(1 + dice.below(paths)));
+    while (chosen.size < writesPerRound) chosen.add(rng.below(1 + rng.below(paths)));
     const write = (at: number) => {
       // There are as many contents of 8 to 16 KiB as of 128 to 256 KiB.
-      const bytes = randomBytes(Math.floor(8 * KiB * 32 ** (dice.below(1_000) / 1_000)));
+      const bytes = randomBytes(Math.floor(8 * KiB * 32 ** (rng.below(1_000) / 1_000)));
       writtenBytes += bytes.length;
       return one.write(names[at]!, bytes, `request-${writes++}`);
     };
@@ -59,12 +61,14 @@ export async function traffic(t: TestContext, load: Load) {
     }
     await one.ship();
     pass(roundMs);
-    if ((round * roundMs) % compactMs === 0) await one.history.tend();
+    if ((round * roundMs) % compactMs === 0) await one.history.runPeriodic();
     packsMax = Math.max(packsMax, one.history.manifests.known.manifest.packs.length);
   }
   await one.ship();
-  const bytesOf = (pattern: string) => scene.files(pattern).reduce((sum, file) => sum + statSync(file).size, 0);
-  const [sentBytes, tableBytes, stateBytes] = [bytesOf("**"), bytesOf("packs/*.heads"), bytesOf("manifests/*")];
+  const bytesOf = (pattern: string) => fixture.files(pattern).reduce((sum, file) => sum + statSync(file).size, 0);
+  const sentBytes = bytesOf("**");
+  const tableBytes = bytesOf("packs/*.heads");
+  const stateBytes = bytesOf("manifests/*");
   const keptBytes = one.history.manifests.known.manifest.packs.reduce((sum, each) => sum + each.sizeBytes, 0);
   const mib = (sizeBytes: number): string => `${(sizeBytes / KiB ** 2).toFixed(1)} MiB`;
   t.diagnostic(

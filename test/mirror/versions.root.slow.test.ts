@@ -10,7 +10,7 @@ import { parseMirrorUrl, type S3Location } from "../../services/config/mirror-ur
 import { assertNotLost } from "../../services/mirror/lost-volume.js";
 import { S3Store } from "../../services/mirror/stores/s3-store.js";
 import { startProgram } from "../demo/program.js";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
 import { findingsOf, mirrored, Origin } from "./rebuild/origin.js";
@@ -57,7 +57,8 @@ test("I22: --as-of brings back a volume whose host has deleted and overwritten i
   for (const words of ["one", "two"]) await client.write("site/page", Buffer.from(words));
   await client.snapshots.create("site", "v1");
   await mirrored(client);
-  const [tree, asOf] = [await liveTreeOf(root), new Date().toISOString()];
+  const tree = await liveTreeOf(root);
+  const asOf = new Date().toISOString();
   await nextSecond();
 
   await client.write("site/page", Buffer.from("spoiled"));

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { safefile } from "../support/cli.js";
 import { startReplica } from "../support/replica.js";
-import { Scene } from "./scene.js";
+import { Fixture } from "./fixture.js";
 
 test("a wait for the mirror that runs out names the replica that holds it up", async (t) => {
-  const { world, url } = await Scene.start(t);
+  const { world, url } = await Fixture.start(t);
   // It is alive, and notes no barrier.
   const deaf = await world.core();
   await deaf.replay.runIfNeeded();

@@ -224,8 +224,8 @@ export function decide(
       if (kind === "look") continue;
       if (request && chain.some((each) => state.recordOf(each)?.request === request))
         throw new Violation(`I5: request ${request} is committed twice on ${path}`);
-      const riders = state.records.filter(({ record, carrier }) => carrier === operation && record !== operation);
-      state.heads.set(path, [...chain, ...riders.map(({ record }) => record), operation]);
+      const followers = state.records.filter(({ record, leader }) => leader === operation && record !== operation);
+      state.heads.set(path, [...chain, ...followers.map(({ record }) => record), operation]);
     }
     return true;
   });
@@ -312,7 +312,7 @@ const journalOf = (state: State, incarnation: string): readonly Entry[] =>
 export const resolvedUpTo = (incarnation: string, ignoreOpen: boolean): Call<number> =>
   new Call(`how far is the journal of ${incarnation} settled`, (state) => {
     const entries = journalOf(state, incarnation);
-    const open = entries.findIndex((entry) => "record" in entry && !state.settled.has(entry.carrier ?? entry.record));
+    const open = entries.findIndex((entry) => "record" in entry && !state.settled.has(entry.leader ?? entry.record));
     return open < 0 || ignoreOpen ? entries.length : open;
   });
 

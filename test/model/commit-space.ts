@@ -15,22 +15,22 @@ export interface Scenario {
 }
 
 /** The position of a program. The replies that it has received determine its next call. */
-interface Place {
+interface ProgramState {
   readonly program: number;
   readonly replies: readonly unknown[];
   readonly next: Call<unknown> | undefined;
-  readonly after: Map<string, Place>;
+  readonly after: Map<string, ProgramState>;
 }
 
 interface Node {
   readonly state: State;
-  readonly places: readonly Place[];
+  readonly places: readonly ProgramState[];
   readonly key: string;
 }
 
 export class CommitSpace implements Space<Node> {
   private readonly cut = new Set<string>();
-  private readonly ids = new Map<Place, number>();
+  private readonly ids = new Map<ProgramState, number>();
   readonly first: Node;
   readonly actors: readonly string[];
 
@@ -44,7 +44,7 @@ export class CommitSpace implements Space<Node> {
   }
 
   steps(node: Node, actor: number): Step<Node>[] {
-    let place = node.places[actor] as Place;
+    let place = node.places[actor] as ProgramState;
     if (!place.next) return [];
     const state = node.state.copy();
     const labels: string[] = [];
@@ -59,11 +59,11 @@ export class CommitSpace implements Space<Node> {
     return node.places[actor]?.next?.label ?? "";
   }
 
-  private node(state: State, places: readonly Place[]): Node {
+  private node(state: State, places: readonly ProgramState[]): Node {
     return { state, places, key: `${state.key}${places.map((place) => this.ids.get(place)).join()}` };
   }
 
-  private follow(place: Place, reply: unknown): Place {
+  private follow(place: ProgramState, reply: unknown): ProgramState {
     const key = JSON.stringify(reply) ?? "";
     const known = place.after.get(key);
     if (known) return known;
@@ -73,7 +73,7 @@ export class CommitSpace implements Space<Node> {
   }
 
   /** Runs the program again from its beginning, because a generator cannot be copied. */
-  private place(program: number, replies: readonly unknown[]): Place {
+  private place(program: number, replies: readonly unknown[]): ProgramState {
     const running = (this.scenario.programs[program] as () => Program)();
     let at = running.next();
     for (const reply of replies) at = running.next(reply);

@@ -9,16 +9,16 @@ import { readHistory } from "./replay.js";
 import { type Change, incarnationOf, type Kind, type Operation, type Path, type RecordEntry } from "./state.js";
 
 /** What an operation should do. */
-export interface Wish {
+export interface Spec {
   readonly operation: Operation;
   readonly changes: Readonly<Record<Path, Kind>>;
   readonly request?: string;
   /** The caller leaves once the record is in the journal, so the operation tries to stop itself. */
   readonly isCancelled?: boolean;
   /** For a single path: the operation keeps its baton, and this one of the same replica takes it from there. */
-  readonly next?: Wish;
+  readonly next?: Spec;
   /** For a single write: the earlier changes of its group, which have no staged names. */
-  readonly riders?: readonly Operation[];
+  readonly followers?: readonly Operation[];
   /** For several paths: those that refuse their publication to this operation, and so begin to wait. */
   readonly obstructed?: readonly Path[];
   /** For a move without a second name: the target of the deleted path. */
@@ -42,42 +42,42 @@ export class Replica {
   }
 
   /** One change of one or several paths, from its staged name to its answer. */
-  *change(wish: Wish, kept?: Baton): Program {
-    const { operation, request, riders = [] } = wish;
+  *change(spec: Spec, kept?: Baton): Program {
+    const { operation, request, followers = [] } = spec;
     let record: readonly Change[] | undefined;
     try {
-      if (!this.has("staged late")) yield* this.stage(wish);
+      if (!this.has("staged late")) yield* this.stage(spec);
       if (request && this.has("request looked up early")) yield* this.refuseRepeat(request);
       const changes: Change[] = [];
-      for (const [path, kind] of Object.entries(wish.changes).sort()) {
+      for (const [path, kind] of Object.entries(spec.changes).sort()) {
         const { epoch, last } = yield* this.take(operation, path, kept);
-        changes.push({ path, kind, epoch, base: last, ...(kind === "delete" && wish.movesTo && { to: wish.movesTo }) });
+        changes.push({ path, kind, epoch, base: last, ...(kind === "delete" && spec.movesTo && { to: spec.movesTo }) });
       }
-      if (this.has("staged late")) yield* this.stage(wish);
-      for (const change of changes) yield* this.findBase(wish, change);
+      if (this.has("staged late")) yield* this.stage(spec);
+      for (const change of changes) yield* this.findBase(spec, change);
       if (this.has("answer first")) yield* call.answer(operation, "COMMITTED");
       if (!this.has("publish first")) {
-        yield* this.journal(wish, changes);
+        yield* this.journal(spec, changes);
         record = changes;
       }
-      if (wish.isCancelled) throw new GivenUp();
-      if (!(yield* this.decide(wish, changes))) return;
-      if (this.has("publish first")) yield* this.journal(wish, changes);
-      for (const each of [...riders, operation]) yield* call.answer(each, "COMMITTED");
-      yield* this.finishOwn(wish, changes);
+      if (spec.isCancelled) throw new GivenUp();
+      if (!(yield* this.decide(spec, changes))) return;
+      if (this.has("publish first")) yield* this.journal(spec, changes);
+      for (const each of [...followers, operation]) yield* call.answer(each, "COMMITTED");
+      yield* this.finishOwn(spec, changes);
     } catch (error) {
       if (!(error instanceof GivenUp)) throw error;
-      yield* this.stop(wish, record);
+      yield* this.stop(spec, record);
     }
   }
 
   /** The records of a group become durable one by one, since a kill or a power cut may tear their flush. */
-  private *journal({ operation, request, riders }: Wish, changes: readonly Change[]): Program {
+  private *journal({ operation, request, followers }: Spec, changes: readonly Change[]): Program {
     const by = incarnationOf(operation);
-    if (!riders) return yield* call.journal({ by, record: operation, changes, request });
+    if (!followers) return yield* call.journal({ by, record: operation, changes, request });
     let [change] = changes as [Change];
-    for (const [place, record] of [...riders, operation].entries()) {
-      yield* call.journal({ by, record, changes: [{ ...change, place }], request: undefined, carrier: operation });
+    for (const [place, record] of [...followers, operation].entries()) {
+      yield* call.journal({ by, record, changes: [{ ...change, place }], request: undefined, leader: operation });
       change = { ...change, base: record };
     }
   }
@@ -88,15 +88,15 @@ export class Replica {
       yield* call.journal({ by, abort });
   }
 
-  private asDirectory({ changes }: Wish): boolean {
+  private asDirectory({ changes }: Spec): boolean {
     const kinds = Object.values(changes);
     return kinds.length > 1 || kinds[0] === "delete";
   }
 
-  private *stage(wish: Wish): Program {
-    const { operation, changes } = wish;
+  private *stage(spec: Spec): Program {
+    const { operation, changes } = spec;
     const name = call.staged(operation);
-    if (!this.asDirectory(wish)) {
+    if (!this.asDirectory(spec)) {
       if (!(yield* call.create(name, operation))) throw new GivenUp();
       return;
     }
@@ -188,7 +188,7 @@ export class Replica {
     } else yield* call.rename(name, call.live(path));
   }
 
-  private *findBase({ operation, request }: Wish, { path, kind, base }: Change): Program {
+  private *findBase({ operation, request }: Spec, { path, kind, base }: Change): Program {
     if (!(yield* call.holds(path, base))) {
       if (yield* call.exists(call.staged(operation)))
         yield* call.fail(`I4: ${operation} takes what ${path} holds for a change from outside, over ${base}`);
@@ -201,10 +201,10 @@ export class Replica {
   }
 
   /** Passes the commit point. False when this incarnation was declared dead, so that it cannot know the outcome. */
-  private *decide(wish: Wish, changes: readonly Change[]): Program<boolean> {
-    const { operation, request } = wish;
+  private *decide(spec: Spec, changes: readonly Change[]): Program<boolean> {
+    const { operation, request } = spec;
     const [only] = changes as [Change];
-    const isDone = this.asDirectory(wish)
+    const isDone = this.asDirectory(spec)
       ? yield* call.commit(operation, changes, request)
       : only.kind === "create"
         ? yield* call.link(operation, only, request)
@@ -215,7 +215,7 @@ export class Replica {
     return false;
   }
 
-  private *finishOwn({ operation, changes: asked, next, obstructed = [] }: Wish, changes: readonly Change[]): Program {
+  private *finishOwn({ operation, changes: asked, next, obstructed = [] }: Spec, changes: readonly Change[]): Program {
     if (next) {
       const [{ epoch, base }] = changes as [Change];
       return yield* this.change(next, { epoch, owner: operation, last: base });
@@ -254,13 +254,13 @@ export class Replica {
   }
 
   /** Stops an own operation: first the fence, then a durable abort record, then the answer. */
-  private *stop({ operation, riders = [] }: Wish, record: readonly Change[] | undefined): Program {
+  private *stop({ operation, followers = [] }: Spec, record: readonly Change[] | undefined): Program {
     yield* call.rename(call.staged(operation), call.fenced(operation));
     if ((yield* call.links(call.fenced(operation))) !== 1) return;
-    if (record && !this.has("no abort")) yield* this.abort(incarnationOf(operation), [...riders, operation]);
+    if (record && !this.has("no abort")) yield* this.abort(incarnationOf(operation), [...followers, operation]);
     for (const { path, epoch, base } of record ?? [])
       yield* call.moveBaton(path, { epoch, owner: operation, last: base }, { epoch, owner: base, last: base });
-    for (const each of [...riders, operation]) yield* call.answer(each, "NOT_COMMITTED");
+    for (const each of [...followers, operation]) yield* call.answer(each, "NOT_COMMITTED");
     yield* call.settleInMemory(operation);
   }
 
@@ -279,7 +279,7 @@ export class Replica {
     if (yield* call.exists(staging)) return;
     yield* this.finishCommitted(dead, obstructed);
     const { records, length } = yield* call.readJournal(dead);
-    const deciderOf = ({ record, carrier }: RecordEntry) => carrier ?? record;
+    const deciderOf = ({ record, leader }: RecordEntry) => leader ?? record;
     for (const [decider, entries] of Map.groupBy(records, deciderOf)) {
       // The carrier gets an abort even if it has no record yet.
       const group = [...new Set([...entries.map(({ record }) => record), decider])];

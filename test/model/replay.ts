@@ -1,17 +1,17 @@
 /**
- * A power cut, and the replay after it. The product's own `historyOf` decides which records are committed. This file
+ * A power cut, and the replay after it. The product's own `commitHistoryOf` decides which records are committed. This file
  * gives it what the journals, checkpoints and batons of the model hold.
  */
 
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 import {
+  type BatonWitness,
   type CommitHistory,
+  commitHistoryOf,
   HistoryError,
-  historyOf,
   type PathHistory,
   type Recorded,
-  type Witness,
 } from "../../services/storage/recovery/history.js";
 import { type Baton, batonAt, Call, committed, isFinished, isWaiting, live, setBaton } from "./calls.js";
 import type { Plant } from "./plants.js";
@@ -24,8 +24,8 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   const aborted = new Set(named as OperationId[]);
   const read = new Map<Operation, Recorded>();
   const counts = new Map<string, number>();
-  const isCutOff = ({ carrier, changes }: RecordEntry): boolean =>
-    carrier !== undefined && changes.some(({ base }) => !read.has(base) && state.recordOf(base)?.carrier === carrier);
+  const isCutOff = ({ leader, changes }: RecordEntry): boolean =>
+    leader !== undefined && changes.some(({ base }) => !read.has(base) && state.recordOf(base)?.leader === leader);
   for (const entry of state.journal) {
     const count = (counts.get(entry.by) ?? 0) + 1;
     counts.set(entry.by, count);
@@ -34,7 +34,7 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
     else if (plant === "the rest of a group counts" || !isCutOff(entry))
       read.set(entry.record, recorded(state, entry.record, undefined, plant));
   }
-  const witnesses = new Map<FilePath, Witness>();
+  const witnesses = new Map<FilePath, BatonWitness>();
   const lowest = new Map<Path, number>();
   for (const { changes } of read.values())
     for (const { path, epoch } of changes) lowest.set(path, Math.min(epoch, lowest.get(path) ?? epoch));
@@ -42,7 +42,7 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   // Of a record before a checkpoint, only the changes of some paths are read.
   const isUnread = (operation: OperationId): boolean =>
     !read.has(operation) || read.get(operation)?.isResolved === true;
-  return historyOf([...read.values()], aborted, { witnesses, isUnread });
+  return commitHistoryOf([...read.values()], aborted, { witnesses, isUnread });
 }
 
 function recorded(state: State, operation: Operation, only?: Path, plant?: Plant): Recorded {
@@ -52,8 +52,8 @@ function recorded(state: State, operation: Operation, only?: Path, plant?: Plant
       ...{ path: path as FilePath, epoch, baseOperation: base as OperationId },
       baseRevision: plant === "no order within a group" ? 0 : place,
     }));
-  const carrier = plant === "an abort holds for one record" ? undefined : state.recordOf(operation)?.carrier;
-  const known = { operation: operation as OperationId, carrier: carrier as OperationId | undefined, changes };
+  const leader = plant === "an abort holds for one record" ? undefined : state.recordOf(operation)?.leader;
+  const known = { operation: operation as OperationId, leader: leader as OperationId | undefined, changes };
   return { ...known, ...(only !== undefined && { isResolved: true }) };
 }
 
@@ -63,7 +63,7 @@ function readBaton(
   path: Path,
   lowest: number,
   read: Map<Operation, Recorded>,
-  witnesses: Map<FilePath, Witness>,
+  witnesses: Map<FilePath, BatonWitness>,
 ): void {
   const on = (operation: Operation) => read.get(operation)?.changes.find((change) => change.path === path);
   const readBack = (from: Operation): void => {

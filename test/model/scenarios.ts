@@ -2,7 +2,7 @@
 import type { Program } from "./calls.js";
 import type { Scenario } from "./commit-space.js";
 import type { Plant } from "./plants.js";
-import { Replica, type Wish } from "./programs.js";
+import { Replica, type Spec } from "./programs.js";
 import { isFrom } from "./replay.js";
 import { type Operation, type Path, State } from "./state.js";
 
@@ -28,14 +28,14 @@ function world({ files = [], missing = [] }: World): State {
   return new State(names, new Map(names), [], new Map(), new Set(), heads, new Map(), new Map());
 }
 
-const write = (operation: Operation, ...paths: Path[]): Wish => ({
+const write = (operation: Operation, ...paths: Path[]): Spec => ({
   operation,
   changes: Object.fromEntries(paths.map((path) => [path, "write"])),
 });
 
-const TWICE: Wish = { ...write("A1", "p"), next: write("A2", "p") };
-const GROUP: Wish = { ...write("A3", "p"), riders: ["A1", "A2"] };
-const STUCK: Wish = { ...write("A1", "p", "q"), obstructed: ["q"] };
+const TWICE: Spec = { ...write("A1", "p"), next: write("A2", "p") };
+const GROUP: Spec = { ...write("A3", "p"), followers: ["A1", "A2"] };
+const STUCK: Spec = { ...write("A1", "p", "q"), obstructed: ["q"] };
 
 type Make = (replica: Replica) => Scenario;
 
@@ -184,7 +184,7 @@ const SCENARIOS = {
     of(
       world({ files: ["p"] }),
       () => by.change(GROUP),
-      () => by.change({ ...write("B2", "p"), riders: ["B1"] }),
+      () => by.change({ ...write("B2", "p"), followers: ["B1"] }),
     ),
   "a group that gives up": (by) =>
     of(

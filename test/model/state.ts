@@ -32,7 +32,7 @@ export interface RecordEntry {
   readonly changes: readonly Change[];
   readonly request: string | undefined;
   /** The last operation of its group. */
-  readonly carrier?: Operation;
+  readonly leader?: Operation;
 }
 
 export interface AbortEntry {

@@ -24,7 +24,9 @@ test("a real tree in the mount", { skip: whyNoMount("rsync", "git", "sqlite3"), 
   new RealTree().write(`${volume}/tree`, FILES_USUAL);
   giveToOrdinaryUser(volume);
   const start = () => startReplica({ cleanup, volume, redis: [redis.url] });
-  const [killed, frozen, last] = [await start(), await start(), await start()];
+  const killed = await start();
+  const frozen = await start();
+  const last = await start();
   const host = await Host.start(cleanup, {
     SAFEFILE_ADDRESS: [killed, frozen, last].map((each) => each.address).join(),
   });

@@ -24,7 +24,8 @@ test("the past as a directory", { skip: whyNoMount("rsync", "setfattr"), timeout
   const cleanup = Cleanup.of(t);
   const guarded = await Guarded.prepare(cleanup, RULES, { all: ["all"], web: ["web"] });
   const { volume } = guarded;
-  const [first, second] = [await guarded.start(), await guarded.start()];
+  const first = await guarded.start();
+  const second = await guarded.start();
   const client = new SafefileClient({ address: second.address, token: "all" });
   cleanup.defer(() => client.close());
   const host = await Host.start(cleanup, { SAFEFILE_ADDRESS: `${first.address},${second.address}`, TZ: "Asia/Tokyo" });

@@ -38,7 +38,7 @@ async function retire({ volume }: Core, baton: Baton): Promise<void> {
 
 /** Checks what a reader and the listing of the shard find. */
 async function assertSeen({ volume }: Core, baton: Baton | undefined, hash = HASH): Promise<void> {
-  assert.deepEqual(await new BatonFiles(volume).look(hash), baton);
+  assert.deepEqual(await new BatonFiles(volume).probe(hash), baton);
   assert.equal((await volume.list(volume.control(shardOf(hash))))?.includes(hash) ?? false, baton !== undefined);
 }
 
@@ -87,16 +87,16 @@ export const BATON_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
       assert(next && !isRemoved);
       baton = next;
     } while (performance.now() < untilMs);
-    assert.deepEqual(await new BatonFiles(volume).look(HASH), baton);
+    assert.deepEqual(await new BatonFiles(volume).probe(HASH), baton);
   },
 
   async "I3: a path goes on with its head and its epochs after the other host has retired it"(pair) {
     const { one, other } = pair;
     await other.write(PATH, "first");
     await other.batons.kept.passAllOn();
-    const before = await other.batons.look(PATH);
+    const before = await other.batons.probe(PATH);
     await retireAll(pair);
-    assert.equal((await other.batons.look(PATH))?.isCold, true);
+    assert.equal((await other.batons.probe(PATH))?.isCold, true);
     const second = await one.write(PATH, "second");
     assert((second.record?.changes[0]?.epoch ?? 0) > (before?.epoch ?? Infinity));
     assert.equal((await other.revisions.head(PATH))?.change.revision, 2);

@@ -36,7 +36,8 @@ export class Hosts {
     }
     await command("ip", "-n", hosts.server, "address", "add", `${SERVER}/32`, "dev", "lo");
     for (let at = 0; at < count; at++) {
-      const [host, net] = [hosts.host(at), `10.87.${at + 1}`];
+      const host = hosts.host(at);
+      const net = `10.87.${at + 1}`;
       const peer = ["peer", "name", `to-${at}`, "netns", hosts.server];
       await command("ip", "link", "add", "name", DEVICE, "netns", host, "type", "veth", ...peer);
       await command("ip", "-n", host, "address", "add", `${net}.2/30`, "dev", DEVICE);

@@ -1,4 +1,4 @@
-/** Kills at each step of a deploy on GlusterFS. test/trees/course.ts has its size. */
+/** Kills at each step of a deploy on GlusterFS. test/trees/scenario.ts has its size. */
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";

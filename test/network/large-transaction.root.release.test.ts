@@ -7,7 +7,7 @@ import type { TreeStep } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { giveToOrdinaryUser } from "../support/ordinary-user.js";
-import { manyIn, plant, shown, write } from "../trees/scene.js";
+import { manyIn, plant, shown, write } from "../trees/fixture.js";
 import { GlusterFs } from "./glusterfs.js";
 import { mountOnTwoHosts, newDirectory } from "./shared-volume.js";
 import { placesOf } from "./stress.js";

@@ -35,7 +35,8 @@ const config = { heartbeatMs: 250 * slowness, incarnationDeadMs: 20_000 * slowne
 const wanted = new RegExp(process.env.ONLY ?? "");
 const say = (line: string): void =>
   void process.stdout.write(`${process.uptime().toFixed(0).padStart(5)} s  ${line}\n`);
-let [passed, failed] = [0, 0];
+let passed = 0;
+let failed = 0;
 
 async function check(title: string, run: () => Promise<void>): Promise<void> {
   if (!wanted.test(title)) return;

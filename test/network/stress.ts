@@ -3,10 +3,10 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { unless } from "../../services/volume/volume.js";
-import type { Cluster, Place, Running } from "../crash/cluster.js";
+import type { Cluster, Placement, Running } from "../crash/cluster.js";
 import { hexOf, sha256Of } from "../linear/history.js";
 import { Judge } from "../linear/judge.js";
-import { type Mishap, type Recording, record } from "../linear/record.js";
+import { type Fault, type Recording, record } from "../linear/record.js";
 import type { Cleanup } from "../support/cleanup.js";
 import type { Hosts } from "./hosts.js";
 import { type Mounted, newDirectory } from "./shared-volume.js";
@@ -16,7 +16,7 @@ const CUT_SECONDS = 20;
 const UNDER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
 /** Where the replica of each host runs. */
-export const placesOf = ({ hosts, directory }: Mounted, roots: readonly string[]): Place[] =>
+export const placesOf = ({ hosts, directory }: Mounted, roots: readonly string[]): Placement[] =>
   roots.map((root, at) => ({
     volume: root,
     under: [...hosts.in(hosts.host(at)), ...UNDER],
@@ -42,21 +42,21 @@ export async function stress(
 ): Promise<void> {
   const judge = Judge.build();
   assert(typeof judge !== "string", String(judge));
-  const mishap = (name: string, happen: Mishap["happen"]): Mishap => ({
+  const fault = (name: string, happen: Fault["happen"]): Fault => ({
     name,
     happen: (cluster) => {
       say(name);
       return happen(cluster);
     },
   });
-  const mishaps = [
-    mishap("replica killed", ({ running }) => (running[0] as Running).replica.kill()),
-    mishap("file server restarted", () => volume.restartServer()),
-    mishap(`host cut off for ${CUT_SECONDS} s`, () => cutOff(hosts, 1)),
+  const faults = [
+    fault("replica killed", ({ running }) => (running[0] as Running).replica.kill()),
+    fault("file server restarted", () => volume.restartServer()),
+    fault(`host cut off for ${CUT_SECONDS} s`, () => cutOff(hosts, 1)),
   ];
   const roots = await newDirectory(volume);
   const places = placesOf({ hosts, volume, directory }, roots);
-  const recorded = await record(cleanup, { ...recording, paths: 4, places, mishaps });
+  const recorded = await record(cleanup, { ...recording, paths: 4, places, faults });
   const failed = [...recorded.failures].map(([reason, count]) => `${count} ${reason}`).join(", ");
   say(
     `${recorded.history.calls.length} calls, ${recorded.kills} mishaps, ${recorded.warmed} times cold and hot again; failed: ${failed || "none"}`,

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { EMPTY } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY } from "../../services/history/manifest/policy.js";
 import { expiredWithMove } from "../../services/history/retention/move-links.js";
-import { tenuresOf } from "../../services/history/retention/retention.js";
+import { lifetimesOf } from "../../services/history/retention/retention.js";
 import { BYTES_MAX, STATES_MAX, TREES_MAX, withState } from "../../services/history/snapshots/captured-states.js";
 import { type CapturedTree, capturedUntil } from "../../services/model/captured-state.js";
 import type { FilePath } from "../../services/model/path.js";
@@ -61,15 +61,15 @@ test("the newest capture of a path decides, and an older one does not answer for
 
 test("retention keeps what a captured tree answers at the start of an hour, and never less than without captures", () => {
   // Each change was made a minute before an hour, and found a minute after it.
-  const stretches = [1, 2, 3, 4, 5, 6].map((revision) => {
+  const ranges = [1, 2, 3, 4, 5, 6].map((revision) => {
     const hourMs = START_MS + 10 * revision * HOUR_MS;
     const times = { firstTimeMs: hourMs - 60_000, foundMs: hourMs + 60_000 };
     return { first: revision, last: revision, pack: "p", sizeBytes: 10, isClosed: true, generation: 1, ...times };
   });
   const expired = (captures: CapturedTree[], rules: object) => {
-    const tenures = tenuresOf({ ...EMPTY, captures }, "t/a" as FilePath, stretches);
+    const lifetimes = lifetimesOf({ ...EMPTY, captures }, "t/a" as FilePath, ranges);
     const policy = { ...DEFAULT_POLICY, daily: 0, monthly: 0, withinMs: 0, ...rules };
-    return expiredWithMove(policy, tenures, stretches, START_MS + 61 * HOUR_MS).map(({ last }) => last);
+    return expiredWithMove(policy, lifetimes, ranges, START_MS + 61 * HOUR_MS).map(({ last }) => last);
   };
   const trees = captured([], "t", 0);
   assert.deepEqual([expired([], { hourly: 32 }), expired(trees, { hourly: 32 })], [[2, 1], [1]]);

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { DiffKind, RevisionKind } from "@safefile/client";
-import { packsIn, plant, settle } from "../capture/engine/scene.js";
+import { packsIn, plant, settle } from "../capture/engine/fixture.js";
 import { CONTENTS } from "../formats/contents.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
@@ -12,7 +12,7 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect, startWorld } from "../support/world.js";
-import { asGitSees, collect, diffOf, gitApply, moment } from "./scene.js";
+import { asGitSees, collect, diffOf, gitApply, moment } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

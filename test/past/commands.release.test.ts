@@ -9,7 +9,7 @@ import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { snapshotTree } from "../support/volume.js";
 import { startWorld } from "../support/world.js";
 import { history, now } from "./calls.js";
-import { asGitSees, collect, diffOf, gitApply, moment } from "./scene.js";
+import { asGitSees, collect, diffOf, gitApply, moment } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
@@ -137,7 +137,8 @@ test("git applies the patch of a tree, in both directions", async () => {
   for (const [name, [older]] of Object.entries(pairs)) if (older !== undefined) await write(`patch/${name}`, older);
   for (const name of ["script", "script edited", "private", "outside", "same again"])
     await write(`patch/${name}`, "one\n");
-  const [older, patched] = [`${local}/older`, `${local}/patched`];
+  const older = `${local}/older`;
+  const patched = `${local}/patched`;
   for (const copy of [older, patched]) await cp(`${volume}/patch`, copy, { recursive: true });
   const time = await moment();
   await client.remove("patch/was directory", { recursive: true });

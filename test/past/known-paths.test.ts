@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyOf } from "../../services/history/heads/entry.js";
+import { headKeyOf } from "../../services/history/heads/entry.js";
 import { baseNameOf, byBytes, type FilePath } from "../../services/model/path.js";
 import { KnownPaths } from "../../services/past/known-paths.js";
-import { collect } from "./scene.js";
+import { collect } from "./fixture.js";
 
 /** Pages of `paths` as a pager gives them. `read` counts the paths that were handed out. */
 function knownOf(paths: readonly string[]) {
@@ -12,7 +12,7 @@ function knownOf(paths: readonly string[]) {
   const page = async (after: string, count: number) => {
     const found = sorted.filter((path) => byBytes(path, after) > 0).slice(0, count);
     counts.read += found.length;
-    return { paths: found.map((path) => ({ key: keyOf(path), path })), isLast: found.length < count };
+    return { paths: found.map((path) => ({ key: headKeyOf(path), path })), isLast: found.length < count };
   };
   return { known: new KnownPaths(async () => page), counts };
 }

@@ -64,8 +64,10 @@ export class OutsideModel {
   }
 
   changeOutside(): void {
-    const [name, other] = [this.name(), this.name()];
-    const [at, from] = [path.join(this.root, name), path.join(this.root, other)];
+    const name = this.name();
+    const other = this.name();
+    const at = path.join(this.root, name);
+    const from = path.join(this.root, other);
     const kind = (["write", "write", "write", "remove", "chmod", "mkdir", "link", "rename", "swap"] as const)[
       this.below(9)
     ];

@@ -8,8 +8,8 @@ import { served } from "../clients/served.js";
 import { watch } from "../restore/jobs.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
+import { collect, diffOf, moment } from "./fixture.js";
 import { digestOf, OutsideModel, type Tree, treeAt } from "./outside-model.js";
-import { collect, diffOf, moment } from "./scene.js";
 
 const FIRST = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const SEEDS = Number(process.env.SAFEFILE_TEST_OUTSIDE_SEEDS ?? 3);
@@ -113,7 +113,8 @@ class Run {
     const { client, model } = this;
     const { entries } = await diffOf(client, model.tree, { base: base.asOf, target: target.asOf });
     const wanted = [...new Set([...base.tree.keys(), ...target.tree.keys()])].flatMap((name) => {
-      const [one, other] = [base.tree.get(name)?.split(" "), target.tree.get(name)?.split(" ")];
+      const one = base.tree.get(name)?.split(" ");
+      const other = target.tree.get(name)?.split(" ");
       if (!one || !other) return `${one ? "DELETED" : "ADDED"} ${name}`;
       const kind =
         one[0] !== other[0] ? "TYPE" : one[2] !== other[2] ? "MODIFIED" : one[1] !== other[1] && "ATTRIBUTES";

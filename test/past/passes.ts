@@ -6,10 +6,10 @@ import { withCaptures } from "../../services/past/lacking.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { TreeDiff } from "../../services/past/tree-diff.js";
 import type { Point } from "../../services/read/query/timeline.js";
-import { capture, settle } from "../capture/engine/scene.js";
-import { snap } from "../history/snapshots/scene.js";
+import { capture, settle } from "../capture/engine/fixture.js";
+import { snap } from "../history/snapshots/fixture.js";
 import type { Core, World } from "../support/core.js";
-import { moment } from "./scene.js";
+import { moment } from "./fixture.js";
 
 export const TREE = "t" as FilePath;
 

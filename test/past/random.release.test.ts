@@ -6,7 +6,7 @@ import { DiffKind, type FileInfo, FileType, SafefileError } from "@safefile/clie
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
-import { asGitSees, collect, diffOf, gitApply, moment } from "./scene.js";
+import { asGitSees, collect, diffOf, gitApply, moment } from "./fixture.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_PAST_SEEDS ?? 1);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
@@ -44,7 +44,8 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
     await client.write(`${top}.old/beside`, Buffer.from("another tree"));
     while (past.length < STEPS) {
       const there = past.at(-1)?.files ?? [];
-      const [old, kind] = [there[below(there.length)]?.path ?? anyPath(), below(9)];
+      const old = there[below(there.length)]?.path ?? anyPath();
+      const kind = below(9);
       const content = Buffer.from(`same\nstep ${past.length}\n`);
       const change = async () => {
         if (kind === 0) return await client.remove(old, { recursive: true });
@@ -80,7 +81,8 @@ for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++)
     }
 
     for (let round = 0; round < 5; round++) {
-      const [from, to] = [below(STEPS), round === 0 ? STEPS - 1 : below(STEPS)];
+      const from = below(STEPS);
+      const to = round === 0 ? STEPS - 1 : below(STEPS);
       const target = round === 0 ? undefined : past[to]?.time;
       const { entries, patch } = await diffOf(client, top, { base: past[from]?.time, target, patch: true });
       assert.deepEqual(

@@ -12,7 +12,7 @@ const PATHS = ["a", "b", "c", "d", "never"] as FilePath[];
 const SEED = 20_261_225;
 const ACTS = ["write", "write", "write all", "remove", "edit", "lose"] as const;
 
-const essenceOf = ({ head, revision, next, undated }: Then) =>
+const canonicalFormOf = ({ head, revision, next, undated }: Then) =>
   [head?.change.revision, revision?.revision, revision?.operation, next?.revision, next?.kind, undated] as const;
 
 /** Compares each answer with that of `Timeline`, at each of `times`. Returns how many there were. */
@@ -24,7 +24,7 @@ async function compare({ revisions, volume }: Core, times: readonly number[]): P
       if (!then) continue;
       answers += 1;
       const single = await new Timeline(revisions, volume).at(PATHS[at] as FilePath, point);
-      assert.deepEqual(essenceOf(then), essenceOf(single), `${PATHS[at]} at ${timeMs}`);
+      assert.deepEqual(canonicalFormOf(then), canonicalFormOf(single), `${PATHS[at]} at ${timeMs}`);
     }
   }
   return answers;
@@ -32,7 +32,8 @@ async function compare({ revisions, volume }: Core, times: readonly number[]): P
 
 test("paths that go back together arrive where each would alone, in journals, in packs and after retention", async (t) => {
   const world = await World.start(t);
-  const [one, other] = [await world.core(), await world.core()];
+  const one = await world.core();
+  const other = await world.core();
   const acts = fc.sample(fc.tuple(fc.constantFrom(...ACTS), fc.constantFrom(...PATHS.slice(1, 4))), {
     seed: SEED,
     numRuns: 30,

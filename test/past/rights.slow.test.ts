@@ -8,7 +8,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { file } from "../system/bad-case.js";
 import { Guarded } from "../system/guarded.js";
 import { history, now } from "./calls.js";
-import { moment } from "./scene.js";
+import { moment } from "./fixture.js";
 
 const RULES = `
 permit (principal, action, resource);
@@ -18,7 +18,8 @@ forbid (principal in Safefile::Group::"some", action, resource in Safefile::Path
 test("the past shows a caller no path that it may not read, not in a count or a token either", async (t) => {
   const guarded = await Guarded.prepare(Cleanup.of(t), RULES, { all: [], some: ["some"] });
   const replica = await guarded.start();
-  const [all, some] = [guarded.as(replica, "all"), guarded.as(replica, "some")];
+  const all = guarded.as(replica, "all");
+  const some = guarded.as(replica, "some");
   const paths = ["t/a", "t/d/secret.txt", "t/d/z", "t/secret/x", "t/z"];
   const write = { case: "write" as const, value: { data: Buffer.from("1") } };
   const { result } = await all.call(file.executeTransaction, {

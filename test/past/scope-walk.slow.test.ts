@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { setXattr } from "../../services/volume/native.js";
-import { plant } from "../capture/engine/scene.js";
+import { plant } from "../capture/engine/fixture.js";
 import { ioError, toWrite, World } from "../support/core.js";
 import { ownerToGive } from "../support/rights.js";
 import { diffOf, pastOf, snapshotOf, timeOf } from "./passes.js";

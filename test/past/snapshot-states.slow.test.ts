@@ -9,9 +9,9 @@ import type { FilePath } from "../../services/model/path.js";
 import type { Snapshot } from "../../services/model/snapshot.js";
 import { PastTree } from "../../services/past/past-tree.js";
 import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
-import { capture, plant } from "../capture/engine/scene.js";
+import { capture, plant } from "../capture/engine/fixture.js";
 import { pack, policy, prune, read } from "../history/kept.js";
-import { snap, textIn } from "../history/snapshots/scene.js";
+import { snap, textIn } from "../history/snapshots/fixture.js";
 import { type Core, World } from "../support/core.js";
 
 const PATHS = ["t/a", "t/b", "t/d/c", "t/d.e"];

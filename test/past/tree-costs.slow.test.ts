@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { DeletedPaths } from "../../services/past/deleted.js";
 import { TreeWalk } from "../../services/past/tree-walk.js";
-import { all, capture, plant } from "../capture/engine/scene.js";
+import { all, capture, plant } from "../capture/engine/fixture.js";
 import { type Core, World } from "../support/core.js";
 import { countPackReads } from "../support/pack-reads.js";
 import { diffOf, pastOf, READER, snapshotOf, TREE, timeOf } from "./passes.js";
@@ -18,7 +18,7 @@ const RECORDS_MAX = FILES / 20;
 
 async function deletedIn(core: Core): Promise<string[]> {
   const paths = new DeletedPaths(core, new TreeWalk(core, TREE, [undefined], READER), READER);
-  return (await all(paths.looks(true, undefined))).flatMap(({ path, deleted }) => (deleted?.last ? path : []));
+  return (await all(paths.scan(true, undefined))).flatMap(({ path, deleted }) => (deleted?.last ? path : []));
 }
 
 test("differences, deleted paths and the selection of a restore cost what differs, also after a merge", async (t) => {

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { CaptureState } from "@safefile/client";
 import { served } from "../clients/served.js";
 import { run as job, until } from "../restore/jobs.js";
+import { collect, diffOf, moment } from "./fixture.js";
 import { treeAt } from "./outside-model.js";
-import { collect, diffOf, moment } from "./scene.js";
 
 test("a capture is a whole state", async (t) => {
   const { client, volume, run, text } = await served(t);

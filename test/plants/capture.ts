@@ -4,8 +4,8 @@ import type { Plant } from "./plants.js";
 export const CAPTURE_PLANTS: readonly Plant[] = [
   {
     name: "a capture does not look for batons under its offer",
-    file: "services/capture/engine/offering.js",
-    text: "(await offer.coldPaths()).length < paths.length",
+    file: "services/capture/engine/cold-commit.js",
+    text: "(await reservation.coldPaths()).length < paths.length",
     planted: "false",
     suite: "captures",
     says: /the capture has stored a hot path/,

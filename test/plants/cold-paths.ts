@@ -35,7 +35,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "the lane takes a cold path by a manifest that has been replaced",
-    file: "services/storage/protocol/lane/enter.js",
+    file: "services/storage/protocol/fast-path/enter.js",
     text: "await disk.stat(disk.control(cold.witness))",
     planted: "true",
     suite: "cold races",
@@ -45,8 +45,8 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
     name: "a reader takes empty listings for a cold path",
     file: FILES,
-    text: "await this.removeIfEmpty(hash).catch(() => look >= LOOKS_MAX)",
-    planted: "look >= LOOKS_MAX",
+    text: "await this.removeIfEmpty(hash).catch(() => attempt >= LISTINGS_MAX)",
+    planted: "attempt >= LISTINGS_MAX",
     suite: "cold races",
     says: /an old head/,
     by: { only: "listings miss the baton" },

@@ -64,7 +64,8 @@ export class Copy {
     await writeFile(this.of(file), await plantedIn(this.of(""), edit));
     const undo = () => writeFile(this.of(file), source);
     if (!isForReplicas) return undo;
-    const [bundle, sound] = [this.of("bundle"), this.of("sound-bundle")];
+    const bundle = this.of("bundle");
+    const sound = this.of("sound-bundle");
     await rename(bundle, sound);
     await promisify(execFile)(process.execPath, [this.of("scripts/bundle/main.js"), "replica"]);
     return async () => {

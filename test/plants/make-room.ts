@@ -1,7 +1,7 @@
 /** The mistakes by which `restore --make-room` would drop what it must keep. */
 import type { Plant } from "./plants.js";
 
-const CANDIDATES = { file: "services/restore/room/candidates.js", suite: "make room" } as const;
+const CANDIDATES = { file: "services/restore/space/candidates.js", suite: "make room" } as const;
 const STORED = { file: "services/history/purge/stored-drops.js", suite: "make room" } as const;
 
 export const MAKE_ROOM_PLANTS: readonly Plant[] = [

@@ -22,7 +22,7 @@ export interface Plant extends Edit {
 }
 
 /** Writes new contents over the live file in place, instead of renaming the staged file onto it. */
-const PUBLISH = "const published = this.publishOnLane({ by, live }, keepsBaton);";
+const PUBLISH = "const published = this.publishOnFastPath({ by, live }, keepsBaton);";
 /**
  * It pauses, so that a file under load is mostly torn. It writes in many pieces, because the number of a call shifts a
  * little from run to run.
@@ -36,7 +36,7 @@ const IN_PLACE = `const published = this.volume.openWrite(live).then(async (into
           for (let at = 0; at < bytes.length; at += step) await into.write(bytes.subarray(at, at + step), at);
           await into[Symbol.asyncDispose]();
           await this.volume.unlink(this.name);
-        }, () => this.publishOnLane({ by, live }, keepsBaton));`;
+        }, () => this.publishOnFastPath({ by, live }, keepsBaton));`;
 const LOST =
   /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record|is lost: its record is damaged or missing/;
 /** The run ends at the first seed that fails. Without the bug, the tiers run all of these seeds. */
@@ -123,15 +123,15 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the live file is looked up before its baton is taken",
-    file: "services/storage/protocol/lane/enter.js",
+    file: "services/storage/protocol/fast-path/enter.js",
     text: "for (const known of job.batons) {",
-    planted: "await lookAndFill(disk, job, entered); for (const known of job.batons) {",
+    planted: "await probeAndFill(disk, job, entered); for (const known of job.batons) {",
     suite: "stale guess",
     says: /strictly deep-equal/,
   },
   {
     name: "a baton is passed on before its file is published",
-    file: "services/storage/protocol/lane/publish.js",
+    file: "services/storage/protocol/fast-path/publish.js",
     text: "await passCommitPoint(",
     planted: `for (const [taken, finished] of batons.splice(0)) await disk.rename(disk.control(taken), disk.control(finished));
         await passCommitPoint(`,
@@ -139,7 +139,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the lane takes a baton whose owner is at work",
-    file: "services/storage/protocol/lane/enter.js",
+    file: "services/storage/protocol/fast-path/enter.js",
     text: "isFinished(seen) ? { owner, last: seen.last }",
     planted: "seen ? { owner, last: seen.owner }",
     ...BY_INTERLEAVINGS,
@@ -202,7 +202,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a stopped change is reported as not committed, but has no abort record",
     file: "services/storage/protocol/attempt.js",
-    text: "await this.shared.journals.abort(this.operation, reason, riders);",
+    text: "await this.shared.journals.abort(this.operation, reason, followers);",
     planted: ";",
     ...BY_INTERLEAVINGS,
   },
@@ -237,10 +237,10 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a read is answered from what the replica saw up to 300 ms ago",
     file: "services/read/query/files.js",
-    text: "const known = await this.glance(path, WHOLE_BYTES_MAX);",
+    text: "const known = await this.statAndRead(path, WHOLE_BYTES_MAX);",
     planted: `this.looks ??= new Map();
         const last = this.looks.get(path);
-        const known = last?.untilMs > performance.now() ? last.known : await this.glance(path, WHOLE_BYTES_MAX);
+        const known = last?.untilMs > performance.now() ? last.known : await this.statAndRead(path, WHOLE_BYTES_MAX);
         if (known !== last?.known) this.looks.set(path, { known, untilMs: performance.now() + 300 });`,
     suite: "histories",
     says: /NOT linearizable/,
@@ -347,7 +347,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a lender is removed without handing its bytes to other packs",
     file: "services/history/compaction/rewrite.js",
-    text: "if (names.has(borrowing.name))",
+    text: "if (names.has(dependentPack.name))",
     planted: "if (true)",
     suite: "loans",
     says: /ContentCorruptError|lost before/,

@@ -5,7 +5,7 @@ export const SNAPSHOT_PLANTS: readonly Plant[] = [
   {
     name: "a snapshot rests on barriers alone",
     file: "services/storage/journal/journals.js",
-    text: "if (this.packed.isInstantAhead)",
+    text: "if (this.packed.isCutPending)",
     planted: "if (false)",
     suite: "instants",
     says: /the index is ahead of its data/,
@@ -13,7 +13,7 @@ export const SNAPSHOT_PLANTS: readonly Plant[] = [
   },
   {
     name: "a snapshot is made from a manifest that has passed its instant",
-    file: "services/history/snapshots/instants.js",
+    file: "services/history/snapshots/consistent-cuts.js",
     text: "!hasPassed(now, struck, ends)",
     planted: "true",
     suite: "instants",

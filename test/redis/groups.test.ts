@@ -82,7 +82,8 @@ test("sentinels: TLS, IPv6, their own user, the newest of two answers, and the u
   const { cert, key } = authority.issue({ subject: "/CN=redis", names: ["DNS:localhost"] });
   const files = ["--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", authority.ca];
   const tls = (port: number) => ["--tls-port", `${port}`, ...files, "--bind", "127.0.0.1", "-::1"];
-  const [dataPort, sentinelPort] = [await freePort(), await freePort()];
+  const dataPort = await freePort();
+  const sentinelPort = await freePort();
   const server = await startNode({ cleanup, args: tls(dataPort) });
   await server.admin.call("ACL", "SETUSER", "safefile", "on", ">data", ...REDIS_RIGHTS.split(" "));
   const rights = "+sentinel|master +sentinel|get-master-addr-by-name +sentinel|sentinels";
@@ -149,7 +150,7 @@ test("a cluster: any node leads to the keys, with few rights, and its nodes have
   const servers = serversOf([url]);
   await servers.usable();
   await owner.admin.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
-  await until("the settings of the node with the keys count", () => servers.look().then(() => servers.refusal));
+  await until("the settings of the node with the keys count", () => servers.poll().then(() => servers.refusal));
 
   // A client that sends nothing during a move learns why its connection ends, so that its next call waits.
   const failures: Error[] = [];

@@ -63,7 +63,8 @@ export async function startCluster(cleanup: Cleanup, count: number): Promise<Nod
   }
   for (const { admin } of nodes)
     await until("the cluster is up", async () => {
-      const [info, known] = [await admin.call("CLUSTER", "INFO"), String(await admin.call("CLUSTER", "NODES"))];
+      const info = await admin.call("CLUSTER", "INFO");
+      const known = String(await admin.call("CLUSTER", "NODES"));
       return String(info).includes("cluster_state:ok") && known.match(/master/g)?.length === count;
     });
   return nodes;

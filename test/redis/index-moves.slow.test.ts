@@ -9,7 +9,8 @@ import { assertIndexed, threeServers } from "./three-servers.js";
 
 test("I5: all replicas follow the index, also one that was frozen, and old data on a server counts for nothing", async (t) => {
   const { volume, servers, urls, start } = await threeServers(t);
-  const [one, two] = [await start(), await start()];
+  const one = await start();
+  const two = await start();
   await one.client.append("log", "a", { requestId: "a" });
   two.replica.signal("SIGSTOP");
   servers[0].signal("SIGSTOP");
@@ -30,7 +31,8 @@ test("I5: all replicas follow the index, also one that was frozen, and old data 
   const [ready = ""] = await admin.keys("safefile:{*}:ready");
   const staleBuild = await admin.get(ready);
   assert.ok(staleBuild);
-  const [three, four] = [await start(), await start({ redis: urls.toReversed() })];
+  const three = await start();
+  const four = await start({ redis: urls.toReversed() });
   for (const id of "abcd") await three.client.append("log", id, { requestId: id });
   for (const id of "abcd") await assertIndexed(four.client, id);
   assert.notEqual(await admin.get(ready), staleBuild, "the old index is in use again");

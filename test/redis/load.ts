@@ -88,8 +88,8 @@ export class Load {
 
   /** Reads, adds one and writes, with nothing but the lock against the other caller. Two holders would lose a count. */
   private async count(at: number): Promise<void> {
-    const wish = { ttlMs: 2_000, lockWaitMs: 500 };
-    const { lockId } = await this.repeated(at, (client) => client.locks.acquire({ path: "counter" }, wish));
+    const spec = { ttlMs: 2_000, lockWaitMs: 500 };
+    const { lockId } = await this.repeated(at, (client) => client.locks.acquire({ path: "counter" }, spec));
     try {
       const next = Number(await readFile(path.join(this.volume, "counter"), "utf8")) + 1;
       await this.clients[1 - at]?.write("counter", Buffer.from(String(next)), { lockId, lockWaitMs: 500 });
@@ -102,7 +102,8 @@ export class Load {
 
   /** Waits until both kinds of caller have got on. */
   async goesOn(): Promise<void> {
-    const [appended, counted] = [this.appended.size, this.counted];
+    const appended = this.appended.size;
+    const counted = this.counted;
     await until("changes go on", () => {
       if (this.failure) throw this.failure;
       return this.appended.size >= appended + 10 && this.counted >= counted + 3;

@@ -81,8 +81,10 @@ test("a full Redis is named in the error, and no caller is told that the file is
 
 test("after a failover, a replica continues with the new primary", { timeout: 600_000 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const [old, next] = [await startRedis({ cleanup }), await startRedis({ cleanup })];
-  const [oldAdmin, nextAdmin] = [clientOf(cleanup, old.url), clientOf(cleanup, next.url)];
+  const old = await startRedis({ cleanup });
+  const next = await startRedis({ cleanup });
+  const oldAdmin = clientOf(cleanup, old.url);
+  const nextAdmin = clientOf(cleanup, next.url);
   await nextAdmin.replicaof("127.0.0.1", old.port);
   while (!/master_link_status:up/.test(await nextAdmin.info("replication"))) await sleep(50);
   const address = await Address.start(cleanup, old.port);

@@ -63,7 +63,7 @@ test("a server without a run_id is refused only where its vote is needed", async
     );
     t.after(() => servers.close());
     await servers.usable();
-    await servers.look();
+    await servers.poll();
     return failures.join();
   };
   await assert.rejects(

@@ -82,9 +82,9 @@ export class Site {
     assert.equal(lines, this.rounds, `${what}: lines of ${this.rounds} appends`);
 
     for (const each of [client, other])
-      for (const wish of [{ path: "locked", subtree: true }, { path: "locked/below" }])
+      for (const spec of [{ path: "locked", subtree: true }, { path: "locked/below" }])
         await assert.rejects(
-          withRetries(() => each.locks.acquire(wish, { lockWaitMs: 0 })),
+          withRetries(() => each.locks.acquire(spec, { lockWaitMs: 0 })),
           (error) => isReason(error, "LOCK_TIMEOUT"),
           `${what}: two have the lock`,
         );

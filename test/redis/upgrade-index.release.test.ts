@@ -9,7 +9,8 @@ test("I5: the index stays on the first server beside a replica of 0.4.0, and ret
   const { cleanup, volume, servers, start, epochs } = await threeServers(t);
   const main = await releasedVersion(cleanup, "0.4.0");
   assert.ok(main, "version 0.4.0 is built from the git history");
-  const [old, { client }] = [await start({ main }), await start()];
+  const old = await start({ main });
+  const { client } = await start();
   await old.client.append("log", "a", { requestId: "a" });
   servers[0].signal("SIGSTOP");
   await assert.rejects(client.append("log", "b", { requestId: "b", deadlineMs: 60_000 }), {

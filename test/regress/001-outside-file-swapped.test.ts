@@ -9,9 +9,9 @@ import { tempVolume } from "../support/volume.js";
 const LARGE = 100_000;
 
 for (const what of ["symlink", "FIFO"] as const) {
-  test(`I12: a ${what} that replaces a large outside file while it is copied is neither followed nor waited for (was: ${
-    what === "symlink" ? "the content of a file outside the volume became a revision" : "the copy hung forever"
-  })`, { timeout: 15_000 }, async (t) => {
+  test(`I12: a ${what} that replaces a large outside file while it is copied is neither followed nor waited for`, {
+    timeout: 15_000,
+  }, async (t) => {
     const world = await World.start(t);
     const live = path.join(world.root, "f");
     const secret = path.join(await tempVolume(world.cleanup), "secret");

@@ -6,7 +6,7 @@ import { refusal, World } from "../support/core.js";
 
 const TIMES = 12;
 
-test("I14: a failed precondition on a large outside file leaves no copy of it (was: every attempt left one forever)", async (t) => {
+test("I14: a failed precondition on a large outside file leaves no copy of it", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   await writeFile(path.join(world.root, "f"), Buffer.alloc(100_000, 1));
@@ -15,7 +15,7 @@ test("I14: a failed precondition on a large outside file leaves no copy of it (w
   assert.deepEqual(await filesBelow(world.root, "objects"), []);
 });
 
-test("I14: a refused change leaves no name in .safefile (was: every attempt left one in fenced/ while the replica ran)", async (t) => {
+test("I14: a refused change leaves no name in .safefile", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   await core.write("a", "one");

@@ -8,7 +8,7 @@ import { refusal, World } from "../support/core.js";
 import { failNext, failNoMore } from "../support/fs-faults.js";
 
 for (const call of ["fdatasync", "fsync"] as const) {
-  test(`I10: a failed ${call} of a copied outside file ends the incarnation (was: it counted as a refusal, and the replica went on)`, async (t) => {
+  test(`I10: a failed ${call} of a copied outside file ends the incarnation`, async (t) => {
     const world = await World.start(t);
     t.after(failNoMore);
     const core = await world.core();
@@ -20,7 +20,7 @@ for (const call of ["fdatasync", "fsync"] as const) {
   });
 }
 
-test("I5: a change whose file fails to close after the commit point is reported as committed (was: NOT_COMMITTED)", async (t) => {
+test("I5: a change whose file fails to close after the commit point is reported as committed", async (t) => {
   const world = await World.start(t);
   t.after(failNoMore);
   const core = await world.core();

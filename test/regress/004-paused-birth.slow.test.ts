@@ -7,7 +7,7 @@ import { type Tamper, World } from "../support/core.js";
 /** The survivor's calls during which the paused maker may wake up. One that it never makes wakes the maker after the end. */
 const WAKE_UPS = ["link", "rename", "unlink", "removeDirectory", "makeLink"] as const;
 
-test("I7: a baton can still be created when its maker was paused while a survivor cleaned up (was: the path was lost forever)", async (t) => {
+test("I7: a baton can still be created when its maker was paused while a survivor cleaned up", async (t) => {
   const world = await World.start(t);
   for (const call of WAKE_UPS) {
     const target = `p-${call}`;

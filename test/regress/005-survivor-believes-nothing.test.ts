@@ -6,7 +6,7 @@ import { batonAt } from "../support/batons.js";
 import { ioError, World } from "../support/core.js";
 
 for (const believed of ["as it is", "far ahead", "missing"] as const) {
-  test(`I1: an acknowledged change outlives its replica, with the watermark in Redis ${believed} (was: a survivor skipped records that Redis called indexed, and lost the change)`, async (t) => {
+  test(`I1: an acknowledged change outlives its replica, with the watermark in Redis ${believed}`, async (t) => {
     const world = await World.start(t);
     const hash = pathHash("a" as FilePath);
     const dead = await world.core({

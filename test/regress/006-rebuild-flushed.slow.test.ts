@@ -6,7 +6,7 @@ import { World } from "../support/core.js";
 const PATHS = 40;
 
 for (const at of [1, 20, PATHS]) {
-  test(`I8: an index that loses its data while path ${at} of ${PATHS} is rebuilt ends up complete (was: the earlier paths were missing from a ready index)`, async (t) => {
+  test(`I8: an index that loses its data while path ${at} of ${PATHS} is rebuilt ends up complete`, async (t) => {
     const world = await World.start(t);
     const core = await world.core();
     for (let n = 0; n < PATHS; n++) await core.write(`f${n}`, String(n));

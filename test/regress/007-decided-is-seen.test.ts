@@ -22,7 +22,7 @@ async function clumsy(world: World): Promise<{ core: Core; fail: (times: number)
   return { core, fail: (times) => (left = times) };
 }
 
-test("I5: an acknowledged delete has removed the file, even if its last step failed once (was: the file stayed)", async (t) => {
+test("I5: an acknowledged delete has removed the file, even if its last step failed once", async (t) => {
   const world = await World.start(t);
   const { core, fail } = await clumsy(world);
   await core.write("a", "one");
@@ -32,14 +32,14 @@ test("I5: an acknowledged delete has removed the file, even if its last step fai
   await assert.rejects(core.files.stat("a" as FilePath), { reason: "PATH_NOT_FOUND" });
 });
 
-test("I5: the replica completes an acknowledged delete, however often its last step fails (was: only the next change did)", async (t) => {
+test("I5: the replica completes an acknowledged delete, however often its last step fails", async (t) => {
   const world = await World.start(t);
   const { core, fail } = await clumsy(world);
   await core.write("a", "one");
   fail(2);
   await core.remove("a");
   for (const untilMs = performance.now() + 10_000; performance.now() < untilMs; await sleep(10)) {
-    const baton = await core.batons.look("a" as FilePath);
+    const baton = await core.batons.probe("a" as FilePath);
     if (baton && isFinished(baton)) break;
   }
   assert.deepEqual(await readdir(path.join(world.root, ".safefile/committed")), []);

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { ioError, World } from "../support/core.js";
 
-test("I7: the next survivor completes what a killed one had begun (was: an incarnation that was closed but not cleaned up was forgotten)", async (t) => {
+test("I7: the next survivor completes what a killed one had begun", async (t) => {
   const world = await World.start(t);
   const dead = await world.core();
   const upload = dead.uploads.begin();
@@ -23,13 +23,13 @@ test("I7: the next survivor completes what a killed one had begun (was: an incar
   await assert.rejects(first.survivor.end(dead.incarnation.id));
   assert(killed);
   const next = await world.core({ deadMs: 0 });
-  await next.survivor.look(); // The first look only notes the heartbeats.
-  const ended = await next.survivor.look();
+  await next.survivor.poll(); // The first look only notes the heartbeats.
+  const ended = await next.survivor.poll();
   assert(ended.includes(dead.incarnation.id), "no survivor cleans up after the dead incarnation");
   assert.deepEqual(await readdir(path.join(world.root, ".safefile/uploads")), []);
 });
 
-test("I7: one damaged journal does not stop a survivor from ending other incarnations (was: the first error ended the round)", async (t) => {
+test("I7: one damaged journal does not stop a survivor from ending other incarnations", async (t) => {
   const world = await World.start(t);
   const cores = [await world.core(), await world.core(), await world.core()];
   for (const [at, core] of cores.entries()) {
@@ -41,8 +41,8 @@ test("I7: one damaged journal does not stop a survivor from ending other incarna
   await file.write(Buffer.of(255), 0, 1, 100);
   await file.close();
   const survivor = await world.core({ deadMs: 0 });
-  await survivor.survivor.look();
-  const ended = await survivor.survivor.look();
+  await survivor.survivor.poll();
+  const ended = await survivor.survivor.poll();
   assert.deepEqual([...ended].sort(), [before, damaged, after].sort());
   assert.match(String(survivor.logged[0]), /JournalCorruptError/);
 });

@@ -7,7 +7,7 @@ import type { FilePath } from "../../services/model/path.js";
 import { refusal, World } from "../support/core.js";
 import { endLeases } from "../support/leases.js";
 
-test("I5: a create is not acknowledged when an outside program removed its file and a rival fenced it (was: COMMITTED, but in no history)", async (t) => {
+test("I5: a create is not acknowledged when an outside program removed its file and a rival fenced it", async (t) => {
   const world = await World.start(t);
   const redis = new Redis(world.redis.url);
   world.cleanup.defer(() => redis.disconnect());

@@ -11,7 +11,7 @@ const isAboutIt = (command: readonly string[]): boolean =>
   command.some((word) => word.endsWith("request") || word.endsWith(pathHash(f)));
 
 for (const at of [1, 2])
-  test(`I5: a request that is indexed just before lookup ${at} of its retry is not executed twice (was: the retry found the head, but not the request id)`, async (t) => {
+  test(`I5: a request that is indexed just before lookup ${at} of its retry is not executed twice`, async (t) => {
     const world = await World.start(t);
     const { promise: lookingUp, resolve: announce } = Promise.withResolvers<void>();
     world.cleanup.defer(announce);
@@ -39,7 +39,7 @@ for (const at of [1, 2])
   });
 
 for (const at of [1, 2])
-  test(`I5: a request whose indexing pauses before write ${at} is not executed twice (was: the head was indexed before the request id)`, async (t) => {
+  test(`I5: a request whose indexing pauses before write ${at} is not executed twice`, async (t) => {
     const world = await World.start(t);
     const { promise: halfWay, resolve: reachHalfWay } = Promise.withResolvers<void>();
     const { promise: retriedOnce, resolve: goOn } = Promise.withResolvers<void>();

@@ -7,7 +7,7 @@ import { VolumeRefusedError } from "../../services/volume/volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
 
-test("I12, I13: a volume that takes .SAFEFILE for .safefile is refused (was: it was served, with .\u017fafefile as a way to the journals)", async (t) => {
+test("I12, I13: a volume that takes .SAFEFILE for .safefile is refused", async (t) => {
   const root = await tempVolume(Cleanup.of(t));
   // A volume that folds case shows the control directory under this name too.
   await mkdir(path.join(root, ".SAFEFILE"));

@@ -66,7 +66,7 @@ const EACH: readonly (readonly Growth[])[] = [["file"], ["journal"], ["name"], [
 const INLINE_BYTES_MAX = 64 * 1024;
 
 for (const sizeBytes of [500, 20_000, 200_000]) {
-  test(`I11: a full volume refuses changes of ${sizeBytes} bytes as VOLUME_FULL, and accepts them again when there is room (was: OUTCOME_UNKNOWN)`, async (t) => {
+  test(`I11: a full volume refuses changes of ${sizeBytes} bytes as VOLUME_FULL, and accepts them again when there is room`, async (t) => {
     const world = await World.start(t);
     const full = new Set<Growth>();
     const core = await world.core({ tamper: filling(full) });
@@ -91,7 +91,7 @@ for (const sizeBytes of [500, 20_000, 200_000]) {
   });
 }
 
-test("I11: on a full volume, a change that fails after its record was written is aborted for good (was: the abort found no room)", async (t) => {
+test("I11: on a full volume, a change that fails after its record was written is aborted for good", async (t) => {
   const world = await World.start(t);
   const full = new Set<Growth>();
   const core = await world.core({ tamper: filling(full) });

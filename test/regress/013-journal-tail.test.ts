@@ -62,7 +62,7 @@ class Journal {
   }
 }
 
-test("I9: a last group of records that a power cut left without an earlier page is a torn tail (was: the volume was refused as corrupt)", async (t) => {
+test("I9: a last group of records that a power cut left without an earlier page is a torn tail", async (t) => {
   const journal = await Journal.begin(Cleanup.of(t));
   await journal.group(PAGE); // An acknowledged record.
   const group = await journal.group(PAGE, PAGE, PAGE); // No caller had an answer to these.
@@ -75,7 +75,7 @@ test("I9: a last group of records that a power cut left without an earlier page 
   }
 });
 
-test("I9: zeros over acknowledged records are corruption, however many there are (was: after 1 MiB of zeros the journal counted as shorter)", async (t) => {
+test("I9: zeros over acknowledged records are corruption, however many there are", async (t) => {
   const journal = await Journal.begin(Cleanup.of(t));
   const at: Appended[] = [];
   for (let n = 0; n < 90; n++) at.push(...(await journal.group(65_536)));
@@ -89,7 +89,7 @@ test("I9: zeros over acknowledged records are corruption, however many there are
   assert.equal(await journal.reader("strict")(), at.length);
 });
 
-test("a reader that follows a journal waits for half-written records, in whatever order their pages appear (was: it called them corrupt and lost its place)", async (t) => {
+test("a reader that follows a journal waits for half-written records, in whatever order their pages appear", async (t) => {
   const journal = await Journal.begin(Cleanup.of(t));
   await journal.group(700);
   const sizes = Array.from({ length: 40 }, (_, at) => 300 + 97 * at);
@@ -113,7 +113,7 @@ test("a reader that follows a journal waits for half-written records, in whateve
   }
 });
 
-test("I9: a journal that grows while it is read strictly is not corrupt (was: records written between two reads counted as damage)", async (t) => {
+test("I9: a journal that grows while it is read strictly is not corrupt", async (t) => {
   const journal = await Journal.begin(Cleanup.of(t));
   await journal.group(700, 700);
   let rounds = 0;

@@ -12,7 +12,7 @@ import { tempVolume } from "../support/volume.js";
 const READS = 4_000;
 const PARALLEL = 4;
 
-test("thousands of reads over one connection succeed (was: each reset its stream, until the server ended the connection)", {
+test("thousands of reads over one connection succeed", {
   timeout: 120_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);

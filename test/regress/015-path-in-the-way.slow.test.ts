@@ -25,7 +25,7 @@ const OBSTACLES: readonly (readonly [what: string, make: (root: string) => Promi
 ];
 
 for (const [what, make] of OBSTACLES)
-  test(`I17: a path that cannot be published yet does not block the others (${what}; was: it blocked all of them forever)`, async (t) => {
+  test(`I17: a path that cannot be published yet does not block the others (${what})`, async (t) => {
     const world = await World.start(t);
     const text = (name: string) => readFile(path.join(world.root, name), "utf8");
     const core = await world.core({ tamper: onceDecided(() => make(world.root)) });

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { lstat, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { freeHold } from "../locks/leases/wish.js";
+import { freeHold } from "../locks/leases/lease-request.js";
 import { type Tamper, toRemove, toWrite, World } from "../support/core.js";
 
 const isGone = (name: string): boolean => /\/committed\/[^/]+\/d\d+\/x$/.test(name);
 
-test("a file published into a directory that is just being removed stays at its path (was: it was moved to found/)", async (t) => {
+test("a file published into a directory that is just being removed stays at its path", async (t) => {
   const world = await World.start(t);
   const at = (name: string) => path.join(world.root, name);
   let isDone = false;

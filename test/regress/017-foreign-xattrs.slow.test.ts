@@ -18,7 +18,7 @@ function setXattr(file: string, name: string, value: string): void {
 }
 const hex = (name: string, encoding: BufferEncoding = "utf8") => Buffer.from(`user.${name}`, encoding).toString("hex");
 
-test("an extended attribute whose name is not valid text is ignored (was: every call about the file hung)", async (t) => {
+test("an extended attribute whose name is not valid text is ignored", async (t) => {
   const world = await World.start(t);
   const file = path.join(world.root, "file");
   await writeFile(file, "x");
@@ -31,7 +31,7 @@ test("an extended attribute whose name is not valid text is ignored (was: every 
   assert.deepEqual(Object.keys((await core.files.stat("file" as FilePath)).xattrs ?? {}), ["tag"]);
 });
 
-test("an extended attribute may have the name of a property that every JavaScript object has (was: INTERNAL)", async (t) => {
+test("an extended attribute may have the name of a property that every JavaScript object has", async (t) => {
   const world = await World.start(t);
   const file = path.join(world.root, "file");
   const core = await world.core();

@@ -9,7 +9,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { tampered } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
 
-test("listing a tree that is being deleted gives what is left of it, or nothing (was: INTERNAL)", async (t) => {
+test("listing a tree that is being deleted gives what is left of it, or nothing", async (t) => {
   const root = await tempVolume(Cleanup.of(t));
   const real = await PosixVolume.open(root, "local", assert.fail as () => never);
   t.after(() => real.close());

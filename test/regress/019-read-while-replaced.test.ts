@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
 import { type Core, World } from "../support/core.js";
 
-test("I2: a file opened just before it is replaced is the earlier revision (was: it was reported as the newer one, and damaged)", async (t) => {
+test("I2: a file opened just before it is replaced is the earlier revision", async (t) => {
   const world = await World.start(t);
   const path = "f" as FilePath;
   let replace = false;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { type Core, World } from "../support/core.js";
 
-test("I7: a path can be written even if its first writer died before it had written the birth's name (was: never again)", async (t) => {
+test("I7: a path can be written even if its first writer died before it had written the birth's name", async (t) => {
   const world = await World.start(t);
   const path = "f" as FilePath;
   const died = Promise.withResolvers<void>();

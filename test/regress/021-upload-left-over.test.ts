@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { ioError, World } from "../support/core.js";
 
-test("I5: a committed upload whose leftovers cannot be removed is reported as committed (was: NOT_COMMITTED, though the file was new)", async (t) => {
+test("I5: a committed upload whose leftovers cannot be removed is reported as committed", async (t) => {
   const world = await World.start(t);
   let failed = 0;
   const core = await world.core({

@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { type Core, ioError, World } from "../support/core.js";
 
-test("I1: a replica syncs another one's generation file before it relies on it (was: the other one had died before its sync, and the next power cut went unnoticed)", async (t) => {
+test("I1: a replica syncs another one's generation file before it relies on it", async (t) => {
   const world = await World.start(t);
   const isGenerations = (name: { at: string }): boolean => name.at.endsWith("/generations");
   const dying = await world.core({
@@ -44,7 +44,7 @@ test("I1: a volume that lost its generation files is replayed", async (t) => {
   assert.equal((await after.replay.runIfNeeded())?.republished, 1);
 });
 
-test("a new volume that two replicas begin at once needs no replay (was: one replica ended the other, which had not written its identity yet)", async (t) => {
+test("a new volume that two replicas begin at once needs no replay", async (t) => {
   const world = await World.start(t);
   const first = await world.core();
   const control = path.join(world.root, ".safefile");

@@ -6,7 +6,7 @@ import { toWrite, World } from "../support/core.js";
 
 const never = () => new Promise<never>(() => undefined);
 
-test("I5: a replica that indexes another one's change of several paths indexes only its own path (was: the other path's head was indexed before its request ids)", async (t) => {
+test("I5: a replica that indexes another one's change of several paths indexes only its own path", async (t) => {
   const world = await World.start(t);
   const silent = await world.core();
   silent.index.apply = never;
@@ -19,9 +19,10 @@ test("I5: a replica that indexes another one's change of several paths indexes o
   assert.deepEqual([again.operation, again.replayed], [first.operation, true]);
 });
 
-test("I5: a replica that indexes its own changes again also indexes the ones before them (was: another replica's request id was missing)", async (t) => {
+test("I5: a replica that indexes its own changes again also indexes the ones before them", async (t) => {
   const world = await World.start(t);
-  const [other, core] = [await world.core(), await world.core()];
+  const other = await world.core();
+  const core = await world.core();
   const first = await other.write("a", "one", "first");
   await other.announced();
   await core.write("a", "two");
@@ -33,7 +34,7 @@ test("I5: a replica that indexes its own changes again also indexes the ones bef
   await redis.del(`${prefix}f:${pathHash("a" as FilePath)}`, `${prefix}r:first`, `${prefix}watermarks`);
   const ready = (await redis.get(`${prefix}ready`)) ?? "";
   await redis.set(`${prefix}ready`, ready.replace(/[0-9a-f]{40}/, "0".repeat(40)));
-  assert.equal(await core.resender.look(), 2);
+  assert.equal(await core.resender.poll(), 2);
   const again = await core.write("a", "one", "first");
   assert.deepEqual([again.operation, again.replayed], [first.operation, true]);
 });

@@ -9,7 +9,7 @@ import { beforeCut } from "../storage/recovery/after-cut.js";
 /** Too large for the journal, but small enough to be read in one piece. */
 const SIZE_BYTES = 100_000;
 
-test("I9: a replay does not publish a damaged object (was: an object read in one piece was not checked against its hash)", async (t) => {
+test("I9: a replay does not publish a damaged object", async (t) => {
   const { core, disk, found } = await beforeCut(t);
   await core.write("large", Buffer.alloc(SIZE_BYTES, "a"));
   disk.sync();

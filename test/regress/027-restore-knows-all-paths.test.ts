@@ -12,9 +12,10 @@ async function below({ index, tails, revisions }: Core, tree: string): Promise<F
   return found;
 }
 
-test("I16: a restore of a tree includes files that Redis does not know yet (was: they were treated as neither managed nor unmanaged)", async (t) => {
+test("I16: a restore of a tree includes files that Redis does not know yet", async (t) => {
   const world = await World.start(t);
-  const [silent, core] = [await world.core(), await world.core()];
+  const silent = await world.core();
+  const core = await world.core();
   for (const path of ["d/known", "other/known"]) await silent.write(path, "x");
   await silent.announced();
   await silent.checkpointer.run();

@@ -9,25 +9,27 @@ import { World } from "../support/core.js";
 
 const F = "f" as FilePath;
 
-test("I5: a request id that Redis lost is found, even if a later change of the file is indexed (was: the request was executed twice)", async (t) => {
+test("I5: a request id that Redis lost is found, even if a later change of the file is indexed", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(), await world.core()];
+  const core = await world.core();
+  const other = await world.core();
   const redis = new Redis(world.redis.url);
   world.cleanup.defer(() => redis.disconnect());
   await core.write("f", "one");
   await core.announced();
   const prefix = `safefile:{${core.volumeId}}:`;
   const file = `${prefix}f:${pathHash(F)}`;
-  const [before, marks] = [await redis.hgetall(file), await redis.hgetall(`${prefix}watermarks`)];
+  const before = await redis.hgetall(file);
+  const marks = await redis.hgetall(`${prefix}watermarks`);
   const lost = await core.write("f", "two", "lost");
   await core.announced();
 
   // The next change is based on an index that knows the lost one, but reaches Redis only after it has gone back.
   const apply = core.index.apply.bind(core.index);
   const held = Promise.withResolvers<void>();
-  core.index.apply = async (...told) => {
+  core.index.apply = async (...reported) => {
     await held.promise;
-    return await apply(...told);
+    return await apply(...reported);
   };
   await core.write("f", "three");
   const [requests = ""] = await redis.keys(`${prefix}requests:*`);
@@ -43,7 +45,7 @@ test("I5: a request id that Redis lost is found, even if a later change of the f
 
   const again = await other.write("f", "two", "lost");
   assert.deepEqual([again.operation, again.replayed], [lost.operation, true]);
-  await core.resender.look();
+  await core.resender.poll();
   assert.equal((await core.index.lookUp("lost", [])).earlier, lost.operation);
   assert.equal(await core.index.indexedRevision(F), 3);
 });
@@ -65,13 +67,15 @@ test("I5: a request's outcome is found while Redis does not know it yet, even if
 
 test("I8: a replica that lost its claim on a rebuild does not clear what the next one has indexed", async (t) => {
   const world = await World.start(t);
-  const [slow, next] = [await world.core(), await world.core()];
+  const slow = await world.core();
+  const next = await world.core();
   const redis = new Redis(world.redis.url);
   world.cleanup.defer(() => redis.disconnect());
   for (const path of ["a", "b", "c"]) await slow.write(path, "x");
   await slow.announced();
   const clear = slow.index.clear.bind(slow.index);
-  const [reached, go] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const reached = Promise.withResolvers<void>();
+  const go = Promise.withResolvers<void>();
   let isCleared: boolean | undefined;
   slow.index.clear = async (claim) => {
     reached.resolve();

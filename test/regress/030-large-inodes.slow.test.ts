@@ -22,7 +22,7 @@ test("an inode number is reported as the unsigned number of the file system", ()
 });
 
 for (const volumeKind of ["local", "network"])
-  test(`I4: files whose inode numbers need all 64 bits can be changed on a ${volumeKind} volume (was: the journal refused them)`, async (t) => {
+  test(`I4: files whose inode numbers need all 64 bits can be changed on a ${volumeKind} volume`, async (t) => {
     const cleanup = Cleanup.of(t);
     const volume = await tempVolume(cleanup);
     const replica = await startReplica({

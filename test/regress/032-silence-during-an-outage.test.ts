@@ -35,7 +35,7 @@ async function watching(t: TestContext, onLink: (pass: (ms: number) => void, tar
     for (let at = 0; at < count; at++) {
       pass(pauseMs);
       await meanwhile();
-      ended.push(...(await observer.survivor.look()));
+      ended.push(...(await observer.survivor.poll()));
     }
     return ended;
   };
@@ -44,7 +44,7 @@ async function watching(t: TestContext, onLink: (pass: (ms: number) => void, tar
 
 const beat = (core: Core) => (): Promise<unknown> => core.incarnation.beat();
 
-test("I7: the silence of a replica during an outage of the volume does not count (was: a healthy replica was declared dead after it)", async (t) => {
+test("I7: the silence of a replica during an outage of the volume does not count", async (t) => {
   let isAway = false;
   const { other, looks } = await watching(t, () => {
     if (isAway) throw ioError("Unknown system error -116");

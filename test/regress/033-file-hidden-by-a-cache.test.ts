@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
 import { World } from "../support/core.js";
 
-test("I4: a new file does not replace one that a cache of the network volume has hidden (was: that one was lost)", async (t) => {
+test("I4: a new file does not replace one that a cache of the network volume has hidden", async (t) => {
   const world = await World.start(t);
   const at = path.join(world.root, "f");
   let isHidden = true;

@@ -6,7 +6,7 @@ import { PathNotPlainError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
 import { World } from "../support/core.js";
 
-test("I12: the error for a symlink names the path that was asked for (was: a name of the replica's own)", async (t) => {
+test("I12: the error for a symlink names the path that was asked for", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   await mkdir(path.join(world.root, "there"));

@@ -6,7 +6,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { ioError, tampered } from "../support/core.js";
 import { tempVolume } from "../support/volume.js";
 
-test("a file system without hard links is refused as a volume, with the reason (was: a lost volume, started again and again)", async (t) => {
+test("a file system without hard links is refused as a volume, with the reason", async (t) => {
   const cleanup = Cleanup.of(t);
   const real = await PosixVolume.open(await tempVolume(cleanup), "local", assert.ifError);
   cleanup.defer(() => real.close());

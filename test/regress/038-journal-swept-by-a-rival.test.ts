@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { ulid } from "ulid";
 import type { IncarnationId } from "../../services/model/operation.js";
-import { Stop } from "../history/cold/scene.js";
+import { Stop } from "../history/cold/fixture.js";
 import { type Tamper, World } from "../support/core.js";
 
 test("a compaction reports no damage when another replica has just packed and removed an empty journal", async (t) => {
@@ -17,7 +17,8 @@ test("a compaction reports no damage when another replica has just packed and re
       return await real.stat(name);
     },
   };
-  const [slow, rival] = [await world.core({ tamper }), await world.core()];
+  const slow = await world.core({ tamper });
+  const rival = await world.core();
   await rival.write("a", "one");
   const control = (name: string): string => path.join(world.root, ".safefile", name);
   mkdirSync(control(`journal/${ended}`));

@@ -56,8 +56,10 @@ test("a bounded wait tells how it has ended, and leaves no listener", async () =
 });
 
 test("serial work goes on after a failure, one piece at a time", async () => {
-  const [serial, { runs, work }] = [new Serial(), held()];
-  const [first, second] = [assert.rejects(serial.run(work), /failed/), serial.run(work)];
+  const serial = new Serial();
+  const { runs, work } = held();
+  const first = assert.rejects(serial.run(work), /failed/);
+  const second = serial.run(work);
   await turn();
   assert.equal(runs.length, 1);
   runs[0]!.reject(new Error("failed"));

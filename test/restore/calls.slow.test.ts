@@ -170,7 +170,8 @@ test("only one runner writes an entry, and jobs are removed 30 days after their 
   const job = await jobs.find(ids[0] as string);
   assert.ok(job);
   const status = await jobs.status(job);
-  const [one, other] = [new RestoreRecorder(jobs, job, status), new RestoreRecorder(jobs, job, status)];
+  const one = new RestoreRecorder(jobs, job, status);
+  const other = new RestoreRecorder(jobs, job, status);
   await one.flush({ takeovers: 1 });
   await assert.rejects(other.flush({ takeovers: 2 }), SupersededError);
   assert.equal((await jobs.status(job)).takeovers, 1);

@@ -5,11 +5,11 @@ import { type TestContext, test } from "node:test";
 import { collected } from "../../services/model/batches.js";
 import type { FilePath } from "../../services/model/path.js";
 import { FoundDirectories } from "../../services/past/found-directories.js";
-import { Comparison } from "../../services/restore/comparison.js";
+import { RestoreComparison } from "../../services/restore/comparison.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import { HardLinks } from "../../services/restore/hard-links.js";
-import type { Intents } from "../../services/restore/intents.js";
-import type { Job } from "../../services/restore/job.js";
+import type { RestoreIntents } from "../../services/restore/intents.js";
+import type { RestoreJob } from "../../services/restore/job.js";
 import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
 import { Spill } from "../../services/volume/spill/spill.js";
 import { ioError, World } from "../support/core.js";
@@ -26,12 +26,12 @@ async function lostFiles(t: TestContext) {
   await core.announced();
   for (const path of PATHS) rmSync(`${world.root}/${path}`);
   const request = { path: "tree", tree: true, asOfMs: Date.now(), include: [], exclude: [], overwrite: "always" };
-  const job = { request } as unknown as Job;
+  const job = { request } as unknown as RestoreJob;
   const plan = async (): Promise<string[]> => {
     const selected = await collected(selectionOf(core, job.request).run());
     const dependencies = core as unknown as RestoreDependencies;
-    const intents = { of: async () => ({ isLink: false }) } as unknown as Intents;
-    const comparison = new Comparison(
+    const intents = { of: async () => ({ isLink: false }) } as unknown as RestoreIntents;
+    const comparison = new RestoreComparison(
       dependencies,
       job,
       intents,
@@ -48,7 +48,8 @@ async function lostFiles(t: TestContext) {
 test("I9, I16: damage to the history of one path fails only that path of its batch", async (t) => {
   const { core, plan } = await lostFiles(t);
   const { revisions } = core;
-  const [head, headsOf] = [revisions.head.bind(revisions), revisions.headsOf.bind(revisions)];
+  const head = revisions.head.bind(revisions);
+  const headsOf = revisions.headsOf.bind(revisions);
   const damaged = () => Promise.reject(new HistoryDamagedError("a pack"));
   revisions.head = (path) => (path === BAD ? damaged() : head(path));
   revisions.headsOf = (paths) => (paths.includes(BAD) ? damaged() : headsOf(paths));

@@ -88,7 +88,9 @@ interface Change {
 async function happen(top: string, files: Files, events: readonly Event[], phase: string): Promise<Change[]> {
   const changes: Change[] = [];
   for (const [number, { verb, name, other }] of events.entries()) {
-    const [file, text, before] = [`${top}/${name}`, `${phase} ${number}`, files[name]];
+    const file = `${top}/${name}`;
+    const text = `${phase} ${number}`;
+    const before = files[name];
     const isGone = ["remove", "move", "rm"].includes(verb);
     if ((isGone && before === undefined) || (verb === "move" && name === other)) continue;
     await {
@@ -145,7 +147,8 @@ async function assertUndone(top: string, point: Point, late: readonly Change[]):
     assert.ok(disturbed.has(name) ? isBack || isNamed || isTheirs : isBack && !isNamed, `the undo of ${name}`);
   }
   // A file that was there at the point, has only moved since, and is there before the undo, is there after it, too.
-  const [had, has] = [Object.values(before), Object.values(files)];
+  const had = Object.values(before);
+  const has = Object.values(files);
   for (const { partner, after: text } of late)
     if (partner && text?.startsWith("early") && had.includes(text)) assert.ok(has.includes(text), `${text} is lost`);
 }

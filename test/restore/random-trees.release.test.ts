@@ -92,7 +92,8 @@ test("random trees: a job does what its dry run lists and nothing else, and its 
     options,
     async (early, late, { kind, isPlanned, overwritePolicy, ...rest }) => {
       const top = String(trees++);
-      const [root, directory] = [`${top}/tree`, path.join(volume, top)];
+      const root = `${top}/tree`;
+      const directory = path.join(volume, top);
       await mkdir(path.join(volume, root), { recursive: true });
       for (const each of early) await make(client, volume, root, each, {});
       const point = await now();

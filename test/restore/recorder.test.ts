@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { SupersededError } from "../../services/jobs/recorder.js";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
-import { firstStatus, type Job, type JobLogEntry } from "../../services/restore/job.js";
+import { firstStatus, type RestoreJob, type RestoreLogEntry } from "../../services/restore/job.js";
 import { RestoreRecorder, UNLOGGED_MAX } from "../../services/restore/recorder.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
 import { blank, type Step } from "../../services/restore/step.js";
@@ -13,7 +13,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
 
 const STEP: Step = { ...blank, path: "file" as FilePath, type: "file", action: "RESTORED" };
-const JOB = { id: "job", request: {} } as Job;
+const JOB = { id: "job", request: {} } as RestoreJob;
 const PLACES = Array.from({ length: 5 * UNLOGGED_MAX }, (_, place) => place);
 const PARALLEL = 4;
 
@@ -30,8 +30,8 @@ async function storeOf(cleanup: Cleanup): Promise<RestoreStore> {
  * set a pace of its own, and a slow one fills every entry whatever the recorder does.
  */
 function pacedLog(turns: number) {
-  const entries: JobLogEntry[] = [];
-  const append = async (_job: Job, entry: JobLogEntry): Promise<boolean> => {
+  const entries: RestoreLogEntry[] = [];
+  const append = async (_job: RestoreJob, entry: RestoreLogEntry): Promise<boolean> => {
     for (let turn = 0; turn < turns; turn++) await nextTurn();
     entries.push(entry);
     return true;

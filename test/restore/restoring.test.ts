@@ -6,7 +6,7 @@ import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/in
 import type { FilePath } from "../../services/model/path.js";
 import { resultOf } from "../../services/monitoring/telemetry/reason.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
-import type { Job } from "../../services/restore/job.js";
+import type { RestoreJob } from "../../services/restore/job.js";
 import { Restoring } from "../../services/restore/restoring.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { Transacting } from "../../services/restore/transacting.js";
@@ -16,7 +16,11 @@ import { type Tamper, World } from "../support/core.js";
 
 const PATHS = ["top/a/1", "top/b/c/2"] as FilePath[];
 const NEVER = new AbortController().signal;
-const JOB = { id: "job", traceId: "", request: { overwrite: "always", identity: "", priority: 0, labels: {} } } as Job;
+const JOB = {
+  id: "job",
+  traceId: "",
+  request: { overwrite: "always", identity: "", priority: 0, labels: {} },
+} as RestoreJob;
 
 const refused: Submit = () =>
   Promise.reject(new AccessDeniedError({ identity: "", action: "restore", path: "top", isTree: false, rules: [] }));
@@ -75,7 +79,8 @@ test("I5: a transaction whose outcome is unknown is repeated, and makes one revi
 
 test("I5, I6: a refusal of the repetition does not make an unknown outcome known", async (t) => {
   const ways = (real: Submit) => [unanswered(real), refused];
-  const [transaction, single] = [await lostTree(t, ways), await lostTree(t, ways)];
+  const transaction = await lostTree(t, ways);
+  const single = await lostTree(t, ways);
   const results = await Promise.all([
     transaction.carryOutTransaction(),
     single.restoring.carryOut(single.steps[0] as Step, 0, NEVER),

@@ -35,7 +35,8 @@ function as(token: string, { address } = replica): SafefileClient {
   cleanup.defer(() => client.close());
   return client;
 }
-const [admin, amy] = [as("admin"), as("amy")];
+const admin = as("admin");
+const amy = as("amy");
 const write = (name: string, text = "") => admin.write(name, Buffer.from(text));
 const undoOperation = (operationId: string): Request => ({
   tree: true,
@@ -75,7 +76,8 @@ test("an undo tells neither the names nor the number of hidden paths, and does n
     const writes = names.map((name) => ({ path: name, action: "write" as const, data: Buffer.from("") }));
     return (await admin.transaction(writes)).result.operationId;
   };
-  const [one, three] = [await changing("team/1", "b/acme"), await changing("team/3", "b/x", "b/y", "b/z")];
+  const one = await changing("team/1", "b/acme");
+  const three = await changing("team/3", "b/x", "b/y", "b/z");
   for (const narrowed of [{}, { path: "b/acme" }, { path: "b/acme", tree: false }, { exclude: ["b/a*"] }]) {
     const of = (id: string) => countsOf({ ...undoOperation(id), ...narrowed, dryRun: true } as Request);
     assert.deepEqual(await of(one), await of(three));

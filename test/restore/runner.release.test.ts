@@ -154,7 +154,8 @@ test("after a drain, a later replica goes on as the starter, with its groups and
     `${RULES} forbid (principal, action == Safefile::Action::"restore", resource in Safefile::Path::"top/c");`,
   );
   const second = await replica();
-  const [amy, bob] = [connect([second]), connect([second], "bob")];
+  const amy = connect([second]);
+  const bob = connect([second], "bob");
   for (const call of [() => bob.getRestore(id), () => bob.cancelRestore(id), () => start(bob, undoOf(id))])
     await assert.rejects(call, (error) => isReason(error, "RECOVERY_RESTORE") && error.status === "NOT_FOUND");
   assert.ok((await bob.restores().next()).done);

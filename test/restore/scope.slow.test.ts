@@ -22,7 +22,7 @@ const undo = (top: string): Request => ({ path: top, tree: true, point: { case: 
 const command = (args: string[], env = {}) => safefile(args, { address: replica.address, env });
 
 test("a chain of moves stays whole when one of its names is excluded, taken again, or changed", async () => {
-  for (const [top, meddle, more] of [
+  for (const [top, interfere, more] of [
     ["excluded", async () => undefined, { exclude: ["a"] }],
     ["taken", () => write("taken/a", "theirs"), {}],
     ["changed", () => write("changed/c", "file"), {}],
@@ -31,7 +31,7 @@ test("a chain of moves stays whole when one of its names is excluded, taken agai
     await write(`${top}/a`, "file");
     await move(`${top}/a`, `${top}/b`);
     await move(`${top}/b`, `${top}/c`);
-    await meddle();
+    await interfere();
     for (const dryRun of [true, false]) {
       const { lines } = await run(client, { ...undo(top), ...more, dryRun } as Request);
       assert.ok(lines.includes(`LEFT ${top}/c`) && lines.every((line) => line.startsWith("LEFT")), lines.join());
@@ -113,7 +113,8 @@ test("a job fails when the lock of its caller ends, and changes nothing more", a
     await write("ending/a", "old");
     const point = await now();
     await write("ending/a", "new");
-    const [own, gate] = [await client.locks.acquire("ending/own"), await client.locks.acquire("ending/a")];
+    const own = await client.locks.acquire("ending/own");
+    const gate = await client.locks.acquire("ending/a");
     const id = await start(client, { path: "ending", tree: true, point, allowWriters, lockId: own.lockId });
     await until(async () => (await client.locks.waitGraph()).edges.length > 0);
     for (const { lockId } of [own, gate]) await client.locks.release(lockId);

@@ -10,7 +10,7 @@ import { type Config, schema } from "../../services/config/config.js";
 import type { FilePath } from "../../services/model/path.js";
 import { buildRestores } from "../../services/replica/restore-jobs.js";
 import type { Archives } from "../../services/restore/archives.js";
-import { firstStatus, type JobLogEntry } from "../../services/restore/job.js";
+import { firstStatus, type RestoreLogEntry } from "../../services/restore/job.js";
 import { UNCHANGED_LISTED } from "../../services/restore/plan.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
 import { RestoreStore } from "../../services/restore/restore-store.js";
@@ -24,7 +24,7 @@ const { signal } = new AbortController();
 const path = "top" as FilePath;
 const NAMES = Array.from({ length: 200 }, (_, at) => `${at % 5}/${at}`);
 
-async function scene(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
+async function fixture(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
   spillFrom(30);
   const world = await World.start(t);
   const core = await world.core({ tamper });
@@ -48,7 +48,7 @@ async function scene(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
     const how = { overwrite: "always" as const, deleteExtra: true, dryRun: false, keepTimes: true };
     const request = { ...scope, ...how, identity: "", labels: {}, priority: 0, ...more };
     const { job } = await restores.start({ request, asked: {}, requestId: "", traceId: "", groups: [] }, OWN_WORK);
-    let last: JobLogEntry | undefined;
+    let last: RestoreLogEntry | undefined;
     let itemCount = 0;
     for await (last of restores.watch(job, 0, signal)) itemCount += last.items.length;
     return { job, itemCount, ...last!.status };
@@ -63,7 +63,7 @@ async function scene(t: TestContext, tamper: Tamper = {}, archives?: Archives) {
 }
 
 test("a dry run of many pages is applied and undone", async (t) => {
-  const { at, run, lose, assertBack } = await scene(t);
+  const { at, run, lose, assertBack } = await fixture(t);
   lose();
   const preview = await run({ dryRun: true });
   const done = await run({ planId: preview.job.id });
@@ -75,7 +75,7 @@ test("a dry run of many pages is applied and undone", async (t) => {
 });
 
 test("a plan in the pages of version 0.4.0 is taken over", async (t) => {
-  const { core, restores, at, run, lose, assertBack } = await scene(t);
+  const { core, restores, at, run, lose, assertBack } = await fixture(t);
   const { mtimeMs } = fs.statSync(at("4"));
   lose();
   const preview = await run({ dryRun: true });
@@ -98,7 +98,7 @@ test("a plan in the pages of version 0.4.0 is taken over", async (t) => {
 });
 
 test("beyond the first ones, files that need nothing are counted and get no step", async (t) => {
-  const { at, run, assertBack } = await scene(t);
+  const { at, run, assertBack } = await fixture(t);
   t.mock.property(UNCHANGED_LISTED, "filesMax", 10);
   fs.writeFileSync(at("4/99"), "bad");
   const preview = await run({ dryRun: true });
@@ -110,11 +110,11 @@ test("beyond the first ones, files that need nothing are counted and get no step
 });
 
 test("too few inodes refuse a restore before any change, unless it frees as many as it takes", async (t) => {
-  const room = { sizeBytes: 2 ** 34, freeBytes: 2 ** 33, inodes: 1e6, inodesFree: 1e6 };
-  const { at, run, lose, assertBack } = await scene(t, {
-    space: (real) => Object.assign(real.space!(), { room: async () => room }),
+  const capacity = { sizeBytes: 2 ** 34, freeBytes: 2 ** 33, inodes: 1e6, inodesFree: 1e6 };
+  const { at, run, lose, assertBack } = await fixture(t, {
+    space: (real) => Object.assign(real.space!(), { capacity: async () => capacity }),
   });
-  room.inodesFree = 150;
+  capacity.inodesFree = 150;
   for (const name of NAMES) fs.writeFileSync(at(name), "bad");
   await run();
   assertBack();
@@ -124,7 +124,7 @@ test("too few inodes refuse a restore before any change, unless it frees as many
 });
 
 test("the undo of a capture parts two files that were hard-linked", async (t) => {
-  const { core, at, capture, run } = await scene(t);
+  const { core, at, capture, run } = await fixture(t);
   for (const name of "ab") {
     fs.writeFileSync(at(name), "same");
     fs.utimesSync(at(name), 5, 5);
@@ -158,7 +158,7 @@ test("I14: the heap does not grow with a plan, neither while it is made nor whil
       }
     },
   };
-  const { run } = await scene(t, counting(onCall), archives as Archives);
+  const { run } = await fixture(t, counting(onCall), archives as Archives);
   spillFrom(4_000);
   const heapBytesFor = async (entries: number) => {
     count = entries;

@@ -37,7 +37,9 @@ test("a transaction ends at 1,000 steps, at 32 MiB, and with its phase; it has e
     (await grouped(steps, stepsMin)).map(({ group }) => group);
   assert.deepEqual(await transactionsOf(Array(1_002).fill(stepOf(0))), [...Array(1_000).fill(0), 1_000, 1_000]);
   assert.deepEqual(await transactionsOf(Array(33).fill(stepOf(MIB - 1024))), [...Array(32).fill(0), 32]);
-  const [file, gone, idle] = [stepOf(1), stepOf(0, { change: { kind: "DELETE" } }), stepOf(1, { change: undefined })];
+  const file = stepOf(1);
+  const gone = stepOf(0, { change: { kind: "DELETE" } });
+  const idle = stepOf(1, { change: undefined });
   const later = { ...file, round: 1 };
   assert.deepEqual(await transactionsOf([idle, idle, gone, gone, file, file, later]), [
     undefined,

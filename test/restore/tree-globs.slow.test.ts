@@ -101,7 +101,8 @@ test("globs match what they matched in released versions, which used picomatch",
   const property = fc.property(joined(fc.oneof(name, fc.constantFrom("*", "**"))), fc.array(path), (glob, all) => {
     // There picomatch is at odds with itself: `a/**` matches `a`, and `*/**` does not; a `?` after a group makes it optional.
     fc.pre(!/\*(\/\*\*)+$|\)\?/.test(glob.replace(/^\*\*/, "")));
-    const [ours, theirs] = [Glob.parse(glob), picomatch(glob, { dot: true })];
+    const ours = Glob.parse(glob);
+    const theirs = picomatch(glob, { dot: true });
     for (const each of all) assert.equal(ours.matches(each), theirs(each), each);
   });
   fc.assert(property, { numRuns: 1_000, seed });

@@ -3,7 +3,7 @@ import { writeSync } from "node:fs";
 import { counting } from "../trees/counting.js";
 import { beforeFillerCalls } from "../trees/filler-calls.js";
 import { watchFor } from "../trees/stops.js";
-import { STOPS, STREAMED_STOPS, startLife, streamPlans } from "./course.js";
+import { STOPS, STREAMED_STOPS, startLife, streamPlans } from "./scenario.js";
 
 export interface Order {
   readonly root: string;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../services/model/waiting.js";
-import { beside } from "../history/forget/scene.js";
+import { beside } from "../history/forget/fixture.js";
 import { safefile } from "../support/cli.js";
 import { World } from "../support/core.js";
 import { startReplica } from "../support/replica.js";

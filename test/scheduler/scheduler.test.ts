@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { Scheduler } from "../../services/scheduler/scheduler.js";
 import type { HistoryTaskName } from "../../services/scheduler/table.js";
-import { giveWay, giveWayIfPausable, pausably, waitFor } from "../../services/scheduler/waits.js";
+import { giveWay, giveWayIfPausable, pausably, waitInTask } from "../../services/scheduler/waits.js";
 
 /** A scheduler whose history a prune has, until `open`. */
 function held() {
@@ -47,7 +47,8 @@ test("a task of low priority is passed for a limited time, and then keeps the hi
 test("an abort ends the wait for the history at once, and the others go on", async () => {
   const { scheduler, done, queue, open } = held();
   const stop = new AbortController();
-  const [second, third] = [queue("purge", stop.signal), queue("repair of the store")];
+  const second = queue("purge", stop.signal);
+  const third = queue("repair of the store");
   await turn();
   stop.abort(new Error("the caller has left"));
   await assert.rejects(second, /has left/);
@@ -60,7 +61,7 @@ test("a task has the history neither while it waits for a replica nor for a task
   const scheduler = new Scheduler();
   const noted = Promise.withResolvers<void>();
   const purge = scheduler.run("purge", undefined, async () => {
-    await waitFor("note", () => noted.promise).catch(() => undefined);
+    await waitInTask("note", () => noted.promise).catch(() => undefined);
     await scheduler.run("packing", undefined, async () => undefined);
     const waiting = scheduler.start("prune", async () => undefined);
     await turn();
@@ -122,7 +123,7 @@ test("all steps of a task that run side by side pause together", async () => {
 test("single tasks run one at a time, and one that would wait for another is refused", async () => {
   const scheduler = new Scheduler();
   const gate = Promise.withResolvers<void>();
-  const both = [1, 2].map(() => scheduler.run("instant", undefined, () => waitFor("note", () => gate.promise)));
+  const both = [1, 2].map(() => scheduler.run("instant", undefined, () => waitInTask("note", () => gate.promise)));
   await turn();
   assert.deepEqual(
     scheduler.list().map(({ awaited }) => awaited?.what),

@@ -7,14 +7,17 @@ import { schema } from "../../services/config/config.js";
 import { until } from "../../services/model/waiting.js";
 import { Scheduler } from "../../services/scheduler/scheduler.js";
 import { TASKS } from "../../services/scheduler/table.js";
-import { BEHIND, type Chores, Timetable } from "../../services/scheduler/timetable.js";
+import { BEHIND, type PeriodicWork, Timetable } from "../../services/scheduler/timetable.js";
 
-function start(t: TestContext, chores: Partial<Chores>, settings = {}) {
-  const [drain, close] = [new AbortController(), new AbortController()];
+function start(t: TestContext, periodicWork: Partial<PeriodicWork>, settings = {}) {
+  const drain = new AbortController();
+  const close = new AbortController();
   const failures: unknown[] = [];
   const ends = { drain: drain.signal, close: close.signal, exit: t.signal };
   const all = { ...schema.parse({}), heartbeatMs: 1, ...settings };
-  const timetable = new Timetable(new Scheduler(), chores as Chores, all, ends, (...failure) => failures.push(failure));
+  const timetable = new Timetable(new Scheduler(), periodicWork as PeriodicWork, all, ends, (...failure) =>
+    failures.push(failure),
+  );
   return { timetable, drain, close, failures };
 }
 

@@ -3,7 +3,7 @@ import { NO_OPERATION } from "../../services/model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../services/model/path.js";
 import { type Baton, batonDirectory, batonsIn } from "../../services/storage/protocol/baton.js";
 import type { Simulation } from "./cluster.js";
-import type { Place } from "./fake-disk.js";
+import type { DirectorySlot } from "./fake-disk.js";
 
 const HOT = /^\.safefile\/batons\/..\/([0-9a-f]{40})$/;
 const OF_FORMAT_2 = /^\.safefile\/batons\/..\/..$/;
@@ -18,7 +18,7 @@ export class BatonWatch {
   constructor(private readonly world: Simulation) {}
 
   /** Called when a call has made or removed the name at `place`. */
-  see({ directory, name }: Place): void {
+  see({ directory, name }: DirectorySlot): void {
     const { world } = this;
     const hot = HOT.exec(directory.path)?.[1] as PathHash | undefined;
     if (!hot && !OF_FORMAT_2.test(directory.path)) return;

@@ -47,7 +47,8 @@ export class Client {
   /** Sends several writes or appends for one path at once, most of them to one replica, so that they form groups. */
   private async crowd(change: number): Promise<void> {
     const { world } = this;
-    const [path, replica] = [world.pick(PATHS), await this.replica()];
+    const path = world.pick(PATHS);
+    const replica = await this.replica();
     const usual = world.chance(0.6) ? "APPEND" : "WRITE";
     const changes = Array.from({ length: 3 + Math.floor(world.random() * (CROWD_MAX - 2)) }, (_, at) => {
       const id = this.newId(`${change}-${at}`);
@@ -198,7 +199,7 @@ export class Client {
         await using open = handle;
         const buffer = Buffer.alloc(8192);
         const sizeBytes = await unless(["ESTALE"], open.read(buffer, 0));
-        // Another host has replaced the file. A real call goes on in the store (services/api/reading.ts).
+        // Another host has replaced the file. A real call goes on in the store (services/api/content-sender.ts).
         if (sizeBytes === undefined) return { revision: info.revision, etag: info.etag };
         const content = buffer.toString("utf8", 0, sizeBytes);
         if (!info.externallyChanged && info.revision > 0) {
@@ -293,7 +294,7 @@ export class Client {
     });
     const revisions = new Map(receipt.record?.changes.map(({ path, revision }) => [path as string, revision]));
     world.note(`${request.id} is acknowledged as ${receipt.operation}${receipt.replayed ? " (again)" : ""}`);
-    if (receipt.record?.carrier && receipt.record.changes.some(({ content }) => content && "own" in content.body))
+    if (receipt.record?.leader && receipt.record.changes.some(({ content }) => content && "own" in content.body))
       world.count("grouped append that borrows");
     if (receipt.record?.changes.some(({ movedTo }) => movedTo)) world.count("file moved");
     if (receipt.replayed) world.count("answered with the first outcome");

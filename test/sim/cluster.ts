@@ -10,11 +10,11 @@ import { randomFrom } from "../storage/protocol/scheduler.js";
 import { BatonWatch } from "./baton-watch.js";
 import { FakeDisk, type Flavour, failure, type LiveChange } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
+import { FaultInjector, type Happening } from "./fault-injector.js";
 import { HistoryDisk } from "./history-disk.js";
 import { textOf } from "./inode.js";
+import { DroppedError, type Interference } from "./interference.js";
 import { Ledger } from "./ledger.js";
-import { DroppedError, type Meddling } from "./meddling.js";
-import { type Happening, Mishaps } from "./mishaps.js";
 import { PATHS } from "./paths.js";
 import { RedisServers } from "./redis-servers.js";
 import { Replica } from "./replica.js";
@@ -68,7 +68,7 @@ export class Simulation {
   isCalm = false;
   isQuick = false;
   failure: unknown;
-  readonly mishaps: Mishaps;
+  readonly faults: FaultInjector;
   private readonly sharesNamespace: boolean;
   private readonly dead = new Set<number>();
   /** The incarnations whose journals have failed a flush. */
@@ -101,7 +101,7 @@ export class Simulation {
     this.redis = new RedisServers(this);
     this.disk = new FakeDisk(this.flavour, () => this.scheduler.nowMs);
     this.historyDisk = process.env.DISKS === "2" ? new HistoryDisk(this) : undefined;
-    this.mishaps = new Mishaps(this);
+    this.faults = new FaultInjector(this);
   }
 
   chance(probability: number): boolean {
@@ -181,23 +181,23 @@ export class Simulation {
       this.count("incarnation left");
       if (replica) this.kill(replica);
     };
-    const meddling: Meddling = {
+    const interference: Interference = {
       turn: async (call, name) => {
         if (!this.isQuick) await actor.turn();
         this.note(`${actor.name} ${call} ${name}`);
         if (call === "create" && name.includes("history/packs")) this.count("pack begun");
-        if ((call === "read" || call === "open") && this.mishaps.strikes("read", "read failed"))
+        if ((call === "read" || call === "open") && this.faults.strikes("read", "read failed"))
           throw failure("EIO", `${call} ${name}`);
       },
       failsFlush: (name) => {
         const [, journal] = /^journal\/([^/]+)/.exec(name) ?? [];
-        const fails = this.mishaps.strikes("sync", "flush failed", name.startsWith("journal") ? 0.3 : 1);
+        const fails = this.faults.strikes("sync", "flush failed", name.startsWith("journal") ? 0.3 : 1);
         if (fails && journal) this.unflushed.add(journal);
         return fails;
       },
       // The protocol handles a lost reply to a rename or link. For other calls the server remembers its answers for a
       // while.
-      losesReply: (call) => (call === "rename" || call === "link") && this.mishaps.strikes("reply", "reply lost"),
+      losesReply: (call) => (call === "rename" || call === "link") && this.faults.strikes("reply", "reply lost"),
       refusesLink: () => this.moves && this.chance(0.4),
       // NFS says ESTALE, and GlusterFS says either.
       dropsOpenFile: () => {
@@ -212,18 +212,18 @@ export class Simulation {
       this.note(`${actor.name} ${url} ${command}`);
       if (this.isRedisAway || this.redis.isAway(url, slot)) throw new Error("Connection is closed.");
     };
-    const fake = new FakeVolume(this.disk, this.kind, bootId, meddling);
+    const fake = new FakeVolume(this.disk, this.kind, bootId, interference);
     const tree = this.kind === "network" ? withoutStaleNames(fake) : fake;
     replica = new Replica(slot, {
       actor,
-      volume: this.historyDisk?.join(tree, meddling) ?? tree,
+      volume: this.historyDisk?.join(tree, interference) ?? tree,
       redis: this.redis.byUrl,
       isOld: this.redis.startsOldReplica(),
       indexMoved: () => this.count("index moved"),
-      redisMeddling: (url) => ({
+      redisInterference: (url) => ({
         turn: (command) => redisTurn(url, command),
         answer: () => {
-          if (this.mishaps.strikes("lostAnswer", "answer of Redis lost")) throw new Error("Command timed out");
+          if (this.faults.strikes("lostAnswer", "answer of Redis lost")) throw new Error("Command timed out");
         },
         deliver: (message) => {
           if (actor.state !== "dead") actor.run(() => setTimeout(message, 0));
@@ -237,7 +237,7 @@ export class Simulation {
         other.bootId === bootId && other.pidNamespace === identity.pidNamespace && this.dead.has(other.pid),
       leave,
       // Nothing removes a baton here but retirement and a power cut, after which the replay makes it again.
-      batonsMended: (paths) => this.fail(new Violation(`the batons of ${paths.join(", ")} count as lost`)),
+      batonsRepaired: (paths) => this.fail(new Violation(`the batons of ${paths.join(", ")} count as lost`)),
       warn: (what, error) => {
         // No mishap here damages what was durable, so a report of damage is a false alarm. But after a failed flush a
         // survivor may count a record that only the cache has, and that a power cut then takes.
@@ -340,7 +340,7 @@ export class Simulation {
       if (this.failure) throw this.failure;
       if (this.scheduler.steps > STEPS_MAX * (this.compacts || this.redis.areSeveral ? 5 : 1))
         throw new Violation(`${what} does not come to an end`);
-      this.mishaps.disturb();
+      this.faults.disturb();
       if (!(await this.scheduler.step()) && !isDone()) throw new Violation(`nobody can go on: ${what}`);
     }
     if (this.failure) throw this.failure;

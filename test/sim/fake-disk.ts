@@ -19,12 +19,12 @@ export interface LiveChange {
 }
 
 /** A name in a directory, whether something is there or not. */
-export interface Place {
+export interface DirectorySlot {
   readonly directory: DirectoryInode;
   readonly name: string;
 }
 
-interface Entry extends Place {
+interface Entry extends DirectorySlot {
   readonly inode: Inode | undefined;
 }
 
@@ -42,7 +42,7 @@ export class FakeDisk {
   isFull = false;
   onLiveChange: (change: LiveChange) => void = () => undefined;
   /** Called for each name below `.safefile/` that a call has made or removed. */
-  onControlChange: (place: Place) => void = () => undefined;
+  onControlChange: (place: DirectorySlot) => void = () => undefined;
   /**
    * Changes of names that are not durable yet. Each array is one call, which in an ordered file system survives as a
    * whole.
@@ -74,12 +74,12 @@ export class FakeDisk {
     return this.lastInode;
   }
 
-  find({ directory, name }: Place): Inode | undefined {
+  find({ directory, name }: DirectorySlot): Inode | undefined {
     if (directory.removed) return undefined;
     return name === "." ? directory : directory.entries.get(name);
   }
 
-  need(place: Place, what: string): Inode {
+  need(place: DirectorySlot, what: string): Inode {
     const found = this.find(place);
     if (!found) throw failure("ENOENT", `${what} ${place.name}`);
     return found;
@@ -117,18 +117,18 @@ export class FakeDisk {
     for (const entry of entries) if (entry.directory.isControl) this.onControlChange(entry);
   }
 
-  private mustBeFree(place: Place, what: string): void {
+  private mustBeFree(place: DirectorySlot, what: string): void {
     if (place.directory.removed) throw failure("ENOENT", `${what} ${place.name}`);
     if (this.find(place)) throw failure("EEXIST", `${what} ${place.name}`);
   }
 
-  add(place: Place, inode: Inode, what: string): void {
+  add(place: DirectorySlot, inode: Inode, what: string): void {
     this.mustBeFree(place, what);
     inode.links = 1;
     this.change(undefined, { ...place, inode });
   }
 
-  createFile(place: Place, mode: number): FileInode {
+  createFile(place: DirectorySlot, mode: number): FileInode {
     this.mustBeFree(place, "create");
     const file = new FileInode(this.allocate(), "file", { ...ROOT_RIGHTS, mode }, this.nowNs());
     this.add(place, file, "create");
@@ -136,19 +136,19 @@ export class FakeDisk {
   }
 
   /** Creates a special file. */
-  createOther(place: Place): void {
+  createOther(place: DirectorySlot): void {
     this.mustBeFree(place, "create");
     this.add(place, new Inode(this.allocate(), "other", { ...ROOT_RIGHTS, mode: 0o777 }, this.nowNs()), "create");
   }
 
-  createLink(place: Place, target: Uint8Array): LinkInode {
+  createLink(place: DirectorySlot, target: Uint8Array): LinkInode {
     this.mustBeFree(place, "symlink");
     const link = new LinkInode(this.allocate(), { ...ROOT_RIGHTS, mode: 0o777 }, this.nowNs(), Buffer.from(target));
     this.add(place, link, "symlink");
     return link;
   }
 
-  makeDirectory(place: Place, mode: number, isControl = place.directory.isControl): DirectoryInode {
+  makeDirectory(place: DirectorySlot, mode: number, isControl = place.directory.isControl): DirectoryInode {
     this.mustBeFree(place, "mkdir");
     const made = new DirectoryInode(this.allocate(), { ...ROOT_RIGHTS, mode }, this.nowNs(), isControl);
     this.change(undefined, { ...place, inode: made });
@@ -157,7 +157,7 @@ export class FakeDisk {
     return made;
   }
 
-  rename(from: Place, to: Place): void {
+  rename(from: DirectorySlot, to: DirectorySlot): void {
     const inode = this.need(from, "rename");
     if (to.directory.removed) throw failure("ENOENT", `rename to ${to.name}`);
     const replaced = this.find(to);
@@ -187,7 +187,7 @@ export class FakeDisk {
     directory.links -= 1;
   }
 
-  link(from: Place, to: Place): void {
+  link(from: DirectorySlot, to: DirectorySlot): void {
     const inode = this.need(from, "link");
     this.mustBeFree(to, "link");
     if (inode instanceof DirectoryInode) throw failure("EPERM", `link ${from.name}`);
@@ -197,14 +197,14 @@ export class FakeDisk {
     this.change(`${from.directory.path}/${from.name}`, { ...to, inode });
   }
 
-  unlink(place: Place): void {
+  unlink(place: DirectorySlot): void {
     const inode = this.need(place, "unlink");
     if (inode instanceof DirectoryInode) throw failure("EISDIR", `unlink ${place.name}`);
     this.change(undefined, { ...place, inode: undefined });
     this.lost(inode, place.directory);
   }
 
-  removeDirectory(place: Place): void {
+  removeDirectory(place: DirectorySlot): void {
     const inode = this.need(place, "rmdir");
     if (!(inode instanceof DirectoryInode)) throw failure("ENOTDIR", `rmdir ${place.name}`);
     if (inode.entries.size > 0) throw failure("ENOTEMPTY", `rmdir ${place.name}`);

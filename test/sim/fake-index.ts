@@ -1,4 +1,4 @@
-import { stampOf } from "../../services/index/redis/recent-requests.js";
+import { uuidTimeOf } from "../../services/index/redis/recent-requests.js";
 import { CHUNK } from "../../services/index/redis/scripts.js";
 import type { FakeRedis } from "./fake-redis.js";
 
@@ -21,7 +21,7 @@ const announce: Script = (redis, prefix, [changesKeptMax, incarnation, ...rest])
   for (let each = 0; each < requests; each++) {
     const [request, operation, _packed, expiresAtMs] = rest.splice(0, 4).map(text);
     redis.set(`${prefix}r:${request}`, operation as string, Number(expiresAtMs) - Date.now());
-    const stamp = stampOf(request?.slice(-36) ?? "") ?? 0;
+    const stamp = uuidTimeOf(request?.slice(-36) ?? "") ?? 0;
     if (stamp > Number(redis.hget(`${prefix}counts`, "stamp"))) redis.hset(`${prefix}counts`, "stamp", String(stamp));
   }
   const isWhole = redis.get(`${prefix}ready`) !== null;

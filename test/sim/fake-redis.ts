@@ -123,7 +123,7 @@ export class UnknownScriptError extends Error {
 }
 
 /** Disturbs the commands of one client, as the seed decides. */
-export interface RedisMeddling {
+export interface RedisInterference {
   /** Called before each command. Waits for its turn, and may throw so that the command is not carried out. */
   turn(command: string): Promise<void>;
   /** Called after the command was carried out. May throw, as when the answer comes too late. */
@@ -143,21 +143,21 @@ export class FakeRedisClient extends EventEmitter {
 
   private constructor(
     private readonly server: FakeRedis,
-    private readonly meddling: RedisMeddling,
+    private readonly interference: RedisInterference,
   ) {
     super();
     this.setMaxListeners(0);
   }
 
-  static connect(server: FakeRedis, meddling: RedisMeddling): Redis {
-    return new FakeRedisClient(server, meddling) as unknown as Redis;
+  static connect(server: FakeRedis, interference: RedisInterference): Redis {
+    return new FakeRedisClient(server, interference) as unknown as Redis;
   }
 
   private async ask(...commands: Command[]): Promise<unknown[]> {
     const names = commands.map(([name]) => name).join(" ");
-    await this.meddling.turn(names);
+    await this.interference.turn(names);
     const answers = commands.map(([name, args]) => this.carryOut(name, args));
-    this.meddling.answer(names);
+    this.interference.answer(names);
     if (this.isClosed) throw new Error("Connection is closed.");
     return answers;
   }
@@ -210,7 +210,7 @@ export class FakeRedisClient extends EventEmitter {
   }
 
   private fatal(error: unknown): unknown {
-    this.meddling.fatal(error);
+    this.interference.fatal(error);
     return error;
   }
 
@@ -248,7 +248,7 @@ export class FakeRedisClient extends EventEmitter {
 
   async subscribe(): Promise<void> {
     this.server.subscribers.add((channel, message) =>
-      this.meddling.deliver(() => void this.emit("message", channel, message)),
+      this.interference.deliver(() => void this.emit("message", channel, message)),
     );
   }
 

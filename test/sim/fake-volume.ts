@@ -7,20 +7,20 @@ import {
   DurabilityError,
   type EntryType,
   type Examined,
-  type Glance,
   type Handle,
   type LiveName,
   type Name,
   NotPlainError,
   type Stat,
+  type StatAndBytes,
   succeeded,
   unless,
   type Volume,
 } from "../../services/volume/volume.js";
-import { type FakeDisk, failure, type Place } from "./fake-disk.js";
+import { type DirectorySlot, type FakeDisk, failure } from "./fake-disk.js";
 import { FakeHandle, statOf } from "./fake-handle.js";
 import { DirectoryInode, FileInode, LinkInode } from "./inode.js";
-import { DroppedError, type Meddling, UNDISTURBED } from "./meddling.js";
+import { DroppedError, type Interference, UNDISTURBED } from "./interference.js";
 
 const WALK_ATTEMPTS_MAX = 16;
 const SMALL_BYTES_MAX = 4096;
@@ -56,14 +56,14 @@ export class FakeVolume implements Volume {
     readonly disk: FakeDisk,
     readonly kind: "local" | "network",
     readonly bootId: string,
-    private readonly meddling: Meddling = UNDISTURBED,
+    private readonly interference: Interference = UNDISTURBED,
     /** Tells its control names from those of another disk. */
     private readonly prefix = "",
   ) {}
 
   /** Makes one system call. */
   async step<T>(call: string, name: string, work: () => T): Promise<T> {
-    await this.meddling.turn(call, name);
+    await this.interference.turn(call, name);
     return work();
   }
 
@@ -76,7 +76,7 @@ export class FakeVolume implements Volume {
       const before = this.disk.find(this.place(name));
       work();
       if (before?.links === 0) before.lastUnlinker = this.bootId;
-      if (this.meddling.losesReply(call)) work();
+      if (this.interference.losesReply(call)) work();
     });
   }
 
@@ -84,24 +84,24 @@ export class FakeVolume implements Volume {
   onOpen<T>(call: string, name: string, file: FileInode, work: () => T): Promise<T> {
     return this.step(call, name, () => {
       const isDropped = this.kind === "network" && file.links === 0 && file.lastUnlinker !== this.bootId;
-      const code = isDropped ? this.meddling.dropsOpenFile?.() : undefined;
+      const code = isDropped ? this.interference.dropsOpenFile?.() : undefined;
       if (code) throw new DroppedError(code, `${call} ${name}`);
       return work();
     });
   }
 
   async flush(name: string, sync: () => void, fail: () => void): Promise<void> {
-    await this.meddling.turn("sync", name);
-    if (!this.meddling.failsFlush(name)) return sync();
+    await this.interference.turn("sync", name);
+    if (!this.interference.failsFlush(name)) return sync();
     fail();
     const error = new DurabilityError(failure("EIO", `sync ${name}`));
-    this.meddling.onDurabilityError(error);
+    this.interference.onDurabilityError(error);
     // A process that exited because of the failed flush never continues from here.
-    await this.meddling.turn("failed sync", name);
+    await this.interference.turn("failed sync", name);
     throw error;
   }
 
-  private place(name: Name): Place {
+  private place(name: Name): DirectorySlot {
     const { from, parts } = name as FakeName;
     return { directory: this.disk.walk(from, parts.slice(0, -1)), name: parts.at(-1) as string };
   }
@@ -136,7 +136,7 @@ export class FakeVolume implements Volume {
     return await this.stat(live);
   }
 
-  async glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {
+  async statAndRead(path: FilePath, bytesMax: number): Promise<StatAndBytes | undefined> {
     const live = await unless(["ENOENT", "ENOTDIR"], this.locate(path)).catch(ignoreNotPlain);
     const file = live && (await unless(["ENOENT"], this.plainFile(live)).catch(ignoreNotPlain));
     if (!file) return undefined;
@@ -250,7 +250,7 @@ export class FakeVolume implements Volume {
 
   link(source: Name, target: Name): Promise<void> {
     const isMove = "path" in source && target.at.startsWith("staging/");
-    if (isMove && this.meddling.refusesLink?.()) return Promise.reject(failure("EPERM", `link ${source.at}`));
+    if (isMove && this.interference.refusesLink?.()) return Promise.reject(failure("EPERM", `link ${source.at}`));
     return this.naming("link", target, () => this.disk.link(this.place(source), this.place(target)));
   }
 
@@ -298,7 +298,7 @@ export class FakeVolume implements Volume {
 
   async list(name: Name): Promise<string[] | undefined> {
     const first = await this.listAtOnce(name);
-    if (!first || !this.meddling.splitsListing?.(name.at)) return first;
+    if (!first || !this.interference.splitsListing?.(name.at)) return first;
     const second = (await this.listAtOnce(name)) ?? [];
     return Math.random() < 0.7 ? first.filter((each) => second.includes(each)) : [...new Set([...first, ...second])];
   }

@@ -5,7 +5,7 @@ import { codeOf, type Volume } from "../../services/volume/volume.js";
 import type { Simulation } from "./cluster.js";
 import { FakeDisk } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
-import { type Meddling, UNDISTURBED } from "./meddling.js";
+import { type Interference, UNDISTURBED } from "./interference.js";
 
 const VICTIMS = ["tree", "history", "both"] as const;
 export const CUTS_OF_TWO = VICTIMS.map((victim) => `power cut of two disks: ${victim}`);
@@ -20,15 +20,15 @@ export class HistoryDisk {
     this.disk = new FakeDisk(world.flavour, () => world.scheduler.nowMs);
   }
 
-  join(tree: Volume, meddling: Meddling = UNDISTURBED): Volume {
+  join(tree: Volume, interference: Interference = UNDISTURBED): Volume {
     const isNetwork = this.kind === "network";
     const losesReply = (call: string): boolean =>
       isNetwork &&
-      meddling !== UNDISTURBED &&
+      interference !== UNDISTURBED &&
       ["rename", "link"].includes(call) &&
       !this.world.isCalm &&
       this.world.chance(0.02);
-    const fake = new FakeVolume(this.disk, this.kind, tree.bootId, { ...meddling, losesReply }, "second:/");
+    const fake = new FakeVolume(this.disk, this.kind, tree.bootId, { ...interference, losesReply }, "second:/");
     const history = isNetwork ? withoutStaleNames(fake) : fake;
     return joinRoots({ tree, history, historyPath: "second:", isOneFileSystem: false });
   }

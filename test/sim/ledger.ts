@@ -33,7 +33,7 @@ export interface Request {
 }
 
 /** One revision, as the service reports it at the end. */
-export interface Told {
+export interface Reported {
   readonly revision: number;
   readonly operation: string;
   readonly kind: string;
@@ -44,7 +44,7 @@ export interface Told {
   readonly isCaptured: boolean;
   readonly isMinor?: boolean;
   /** The last operation of its group. */
-  readonly carrier: string | undefined;
+  readonly leader: string | undefined;
 }
 
 const NONE = "-";
@@ -159,24 +159,35 @@ export class Ledger {
   }
 
   /** Compares the history of one path, oldest first, and its live file with everything that was asked and told. */
-  checkPath(path: string, history: readonly Told[], live: string | undefined): void {
-    history.forEach((told, at) => {
-      assert.equal(told.revision, at + 1, `I4: revision ${at + 1} of ${path} is missing`);
+  checkPath(path: string, history: readonly Reported[], live: string | undefined): void {
+    history.forEach((reported, at) => {
+      assert.equal(reported.revision, at + 1, `I4: revision ${at + 1} of ${path} is missing`);
       // It records only another time, as a replay gives a file.
-      if (told.isMinor)
-        assert.equal(told.content, history[at - 1]?.content, `I3: minor revision ${told.revision} changes ${path}`);
-      else if (told.kind === "EXTERNAL" || told.kind === "EXTERNAL_DELETE") {
-        const isKnown = this.outside.get(path)?.has(told.content) || this.inPlace.has(told.content);
-        assert(isKnown, `I3: revision ${told.revision} of ${path} is called ${told.kind}, but nobody outside did that`);
-      } else this.checkRevision(path, told, history[at - 1]);
+      if (reported.isMinor)
+        assert.equal(
+          reported.content,
+          history[at - 1]?.content,
+          `I3: minor revision ${reported.revision} changes ${path}`,
+        );
+      else if (reported.kind === "EXTERNAL" || reported.kind === "EXTERNAL_DELETE") {
+        const isKnown = this.outside.get(path)?.has(reported.content) || this.inPlace.has(reported.content);
+        assert(
+          isKnown,
+          `I3: revision ${reported.revision} of ${path} is called ${reported.kind}, but nobody outside did that`,
+        );
+      } else this.checkRevision(path, reported, history[at - 1]);
     });
     const chain = history.filter(({ kind, isCaptured }) => isCaptured || !kind.startsWith("EXTERNAL"));
-    chain.forEach((told, at) => {
+    chain.forEach((reported, at) => {
       const before = chain[at - 1];
-      assert.equal(told.baseOperation, before?.operation ?? NONE, `I3: a revision of ${path} was lost under another`);
+      assert.equal(
+        reported.baseOperation,
+        before?.operation ?? NONE,
+        `I3: a revision of ${path} was lost under another`,
+      );
       // A capture under an offer takes no baton, and a group takes one.
-      const mayShare = told.isCaptured || (told.carrier !== undefined && told.carrier === before?.carrier);
-      assert(told.epoch + Number(mayShare) > (before?.epoch ?? 0), `the epoch of ${path} did not grow`);
+      const mayShare = reported.isCaptured || (reported.leader !== undefined && reported.leader === before?.leader);
+      assert(reported.epoch + Number(mayShare) > (before?.epoch ?? 0), `the epoch of ${path} did not grow`);
     });
     this.checkPublished(
       path,
@@ -189,13 +200,13 @@ export class Ledger {
       assert(this.outside.get(path)?.has(live), `I2: nobody put at ${path} what is there`);
   }
 
-  private checkRevision(path: string, told: Told, before: Told | undefined): void {
-    const request = this.byOperation.get(told.operation);
+  private checkRevision(path: string, reported: Reported, before: Reported | undefined): void {
+    const request = this.byOperation.get(reported.operation);
     const asked = request?.asked.find((each) => each.path === path);
-    assert(request && asked, `I3: nobody asked for ${told.operation} on ${path}`);
-    assert.equal(told.requestId, request.id);
+    assert(request && asked, `I3: nobody asked for ${reported.operation} on ${path}`);
+    assert.equal(reported.requestId, request.id);
     const content = asked.kind === "APPEND" ? `${before?.content ?? ""}${asked.content}` : asked.content;
-    assert.equal(told.content, content, `I1/I4: revision ${told.revision} of ${path} has other bytes`);
+    assert.equal(reported.content, content, `I1/I4: revision ${reported.revision} of ${path} has other bytes`);
     const { ifRevision, etag } = asked;
     if (ifRevision === 0)
       assert.equal(before?.content, undefined, `a create of ${path} replaced revision ${before?.revision}`);

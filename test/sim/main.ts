@@ -4,7 +4,7 @@
  * In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile. With MOVES=1 callers
  * also move files. With DISKS=2 the history lies on a second disk.
  */
-import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
+import { fastPathCounts } from "../../services/storage/protocol/fast-path/counts.js";
 import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import { runSeed } from "./run.js";
@@ -32,8 +32,8 @@ for (let seed = from; seed < from + seeds && bad.length < violationsMax; seed++)
   bad.push(seed);
   process.stdout.write(`${result.violation}\n\n`);
 }
-happened.set("finished on the lane", laneCounts.finished);
-happened.set("finished on the lane, with a kept baton", laneCounts.kept);
+happened.set("finished on the lane", fastPathCounts.finished);
+happened.set("finished on the lane, with a kept baton", fastPathCounts.kept);
 const seconds = (Date.now() - startMs) / 1000;
 const { user, system } = process.cpuUsage();
 const cpuSeconds = (user + system) / 1e6;

@@ -7,10 +7,10 @@
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
-import { purge } from "../history/forget/scene.js";
+import { purge } from "../history/forget/fixture.js";
 import { policy } from "../history/kept.js";
-import { snap } from "../history/snapshots/scene.js";
-import { submit, writeOne, writing } from "../trees/course.js";
+import { snap } from "../history/snapshots/fixture.js";
+import { submit, writeOne, writing } from "../trees/scenario.js";
 import { Simulation, Violation } from "./cluster.js";
 import { FakeVolume } from "./fake-volume.js";
 
@@ -41,7 +41,8 @@ async function meet(world: Simulation): Promise<void> {
     "the policy",
     atAny(async ({ history }) => await history.setPolicies(() => [policy({ last: 1 })])),
   );
-  let [open, endedMs] = [CALLERS, performance.now()];
+  let open = CALLERS;
+  let endedMs = performance.now();
   const work = async (caller: number): Promise<void> => {
     for (let call = 0; call < CALLS_EACH; call++) {
       const tree = `tree-${caller}-${call}` as FilePath;
@@ -63,7 +64,8 @@ async function meet(world: Simulation): Promise<void> {
 }
 
 let longestMs = 0;
-const [from, seeds] = [Number(process.env.FROM ?? 1), Number(process.env.SEEDS ?? 100)];
+const from = Number(process.env.FROM ?? 1);
+const seeds = Number(process.env.SEEDS ?? 100);
 let violation = "";
 for (let seed = from; seed < from + seeds && !violation; seed++) {
   const world = new Simulation(seed, undefined, true);

@@ -1,7 +1,7 @@
 import type { Redis } from "ioredis";
 import type { Config } from "../../services/config/config.js";
 import { inline } from "../../services/history/packs/work.js";
-import { Budget } from "../../services/index/feed/budget.js";
+import { IndexBudget } from "../../services/index/feed/budget.js";
 import { Index } from "../../services/index/redis/index.js";
 import { Peers } from "../../services/index/redis/peers.js";
 import { Placement } from "../../services/index/redis/placement.js";
@@ -12,7 +12,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
 import type { Volume } from "../../services/volume/volume.js";
-import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
+import { type FakeRedis, FakeRedisClient, type RedisInterference } from "./fake-redis.js";
 import type { Actor } from "./scheduler.js";
 
 const CHECKPOINT_CHANCE = 0.3;
@@ -20,12 +20,12 @@ const MAINTENANCE_CHANCE = 0.6;
 const CAPTURE_CHANCE = 0.3;
 
 /** The surroundings of a simulated replica. */
-export interface Ground {
+export interface Environment {
   readonly actor: Actor;
   readonly volume: Volume;
   /** The Redis servers, by their URLs. */
   readonly redis: ReadonlyMap<string, FakeRedis>;
-  redisMeddling(url: string): RedisMeddling;
+  redisInterference(url: string): RedisInterference;
   /** Like version 0.4.0, it keeps the index on the first server, and does not say that it follows it. */
   readonly isOld: boolean;
   indexMoved(): void;
@@ -37,7 +37,7 @@ export interface Ground {
   /** Ends the process. */
   leave(reason: string): void;
   warn(what: string, error: unknown): void;
-  batonsMended(paths: readonly string[]): void;
+  batonsRepaired(paths: readonly string[]): void;
 }
 
 /** The life of one replica: the same steps as in services/replica/replica.ts, without gRPC. */
@@ -55,7 +55,7 @@ export class Replica {
 
   constructor(
     readonly slot: number,
-    readonly ground: Ground,
+    readonly ground: Environment,
   ) {}
 
   get died(): Promise<"DEAD"> {
@@ -78,7 +78,7 @@ export class Replica {
   }
 
   private async serve(): Promise<void> {
-    const { volume, redis, redisMeddling, config, identity, isProvenDead, leave, warn } = this.ground;
+    const { volume, redis, redisInterference, config, identity, isProvenDead, leave, warn } = this.ground;
     if (this.ground.isOld) {
       const tree = volume.roots?.tree ?? volume;
       const createWith = tree.createWith.bind(tree);
@@ -86,7 +86,7 @@ export class Replica {
     }
     const { volumeId } = await openFormat(volume);
     const urls = [...redis.keys()];
-    const connect = (url: string) => FakeRedisClient.connect(redis.get(url)!, redisMeddling(url));
+    const connect = (url: string) => FakeRedisClient.connect(redis.get(url)!, redisInterference(url));
     const onError = (error: Error): void => warn("redis", error);
     const index = new Index(
       urls[0]!,
@@ -106,13 +106,17 @@ export class Replica {
     // No process counts as proven alive, so that also wrong guesses are tested.
     const host: Host = { identity, isProvenDead, isProvenAlive: () => false };
     const observer = { stage: <T>(_stage: unknown, _operation: unknown, call: () => Promise<T>) => call() };
-    const told = {
+    const reported = {
       leave,
       warn,
-      batonsMended: this.ground.batonsMended,
+      batonsRepaired: this.ground.batonsRepaired,
       stuck: (dead: string, error: unknown) => warn(`stuck with ${dead}`, error),
     };
-    const engine = await buildEngine({ volume, host, index, leases, observer, packs: { work: inline } }, config, told);
+    const engine = await buildEngine(
+      { volume, host, index, leases, observer, packs: { work: inline } },
+      config,
+      reported,
+    );
     this.engine = engine;
     this.repeat(() => this.beat(engine));
     this.replayed = await engine.replay.runIfNeeded();
@@ -148,14 +152,14 @@ export class Replica {
       this.repeat(() => placement.check());
       await until({ pauseMs: 50 }, () => placement.isConnected);
     }
-    this.repeat(async () => void (await engine.resender.look()));
+    this.repeat(async () => void (await engine.resender.poll()));
   }
 
   /** Most often the run in the background, which leaves the work to the oldest replica. Operators ask any replica. */
   private async maintain({ history }: Engine): Promise<void> {
     if (Math.random() > MAINTENANCE_CHANCE) return;
     const draw = Math.random();
-    if (draw < 0.65) await history.tend();
+    if (draw < 0.65) await history.runPeriodic();
     else if (draw < 0.95) await history.compact({ mergeAll: Math.random() < 0.5 });
     else await history.upgrade();
   }
@@ -163,10 +167,10 @@ export class Replica {
   /** With no budget at all, every revision leaves Redis as soon as it is packed. */
   private keepIndexEmpty({ index, journals, history }: Engine): void {
     const durable = async (): Promise<number> => (await history.manifests.durable()).manifest.generation;
-    const budget = new Budget(index, journals.packed, durable, { indexBytesMax: 0 });
+    const budget = new IndexBudget(index, journals.packed, durable, { indexBytesMax: 0 });
     this.repeat(async () => {
       if (this.isStill) return;
-      this.trimming = budget.tend();
+      this.trimming = budget.maintain();
       await this.trimming;
     });
   }
@@ -185,7 +189,7 @@ export class Replica {
 
   private async lookAfterOthers({ rebuild, survivor }: Engine): Promise<void> {
     await rebuild.runIfMissing();
-    await survivor.look();
+    await survivor.poll();
   }
 
   private repeat(work: () => Promise<void>): void {

@@ -13,7 +13,7 @@ import type { Flavour } from "./fake-disk.js";
 import type { FakeRedis } from "./fake-redis.js";
 import { FakeVolume } from "./fake-volume.js";
 import { DirectoryInode } from "./inode.js";
-import type { Told } from "./ledger.js";
+import type { Reported } from "./ledger.js";
 import { LINK, PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
 
@@ -77,7 +77,7 @@ async function live(world: Simulation): Promise<void> {
 
 /** A last replica recovers everything that the others left. Then its answers are checked. */
 async function judge(world: Simulation): Promise<void> {
-  if (world.chance(0.4)) world.mishaps.cut();
+  if (world.chance(0.4)) world.faults.cut();
   for (const replica of world.slots) if (replica && world.chance(0.8)) world.kill(replica);
   for (const replica of world.slots) if (replica && !replica.isServing) world.kill(replica);
   const last = world.start(world.slots.length);
@@ -111,7 +111,7 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
       committed.set(operation, paths.set(path, revision));
     }
     const operations = new Set(history.map(({ operation }) => operation));
-    if (history.some(({ carrier }) => carrier && !operations.has(carrier))) world.count("torn group replayed");
+    if (history.some(({ leader }) => leader && !operations.has(leader))) world.count("torn group replayed");
     ledger.checkPath(path, history, world.live(path));
     checkNames(world, path, history, !engine.batons.cold.isOn);
     checkIndex(world.redis.byUrl.get(engine.index.line.url)!, path, history);
@@ -122,18 +122,18 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
   world.count("revisions checked");
 }
 
-async function historyOf(world: Simulation, engine: Engine, path: string): Promise<Told[]> {
+async function historyOf(world: Simulation, engine: Engine, path: string): Promise<Reported[]> {
   const head = await engine.revisions.head(path as FilePath);
   if (!head) return [];
   const { revisions } = await engine.revisions.page(path as FilePath, 0, 1000);
-  const history: Told[] = [];
+  const history: Reported[] = [];
   for (const { revision, operation, kind, content, record, isCaptured = false } of revisions.toReversed()) {
     const chunks: Uint8Array[] = [];
     if (content) for await (const chunk of engine.store.read(content)) chunks.push(chunk);
     const change = record.changes.find((each) => each.path === path);
     const digest = createHash("sha256").update(Buffer.concat(chunks)).digest();
     assert(!content || digest.equals(content.sha256), `I4: revision ${revision} of ${path} has the wrong digest`);
-    if (record.carrier && !history.some(({ carrier }) => carrier === record.carrier)) world.count("group committed");
+    if (record.leader && !history.some(({ leader }) => leader === record.leader)) world.count("group committed");
     const isLink = Buffer.concat(chunks).toString().startsWith(LINK);
     assert.equal(content?.link !== undefined, isLink, `revision ${revision} of ${path} has the wrong type`);
     history.push({
@@ -146,14 +146,14 @@ async function historyOf(world: Simulation, engine: Engine, path: string): Promi
       requestId: record.requestId,
       isCaptured,
       isMinor: change?.captured?.isMinor === true,
-      carrier: record.carrier,
+      leader: record.leader,
     });
   }
   return history;
 }
 
 /** Checks that a path has exactly one baton, which is finished and names the head; or none, if it is cold. */
-function checkNames(world: Simulation, path: string, history: readonly Told[], isFormat2: boolean): void {
+function checkNames(world: Simulation, path: string, history: readonly Reported[], isFormat2: boolean): void {
   const batons = world.batons.of(path, isFormat2);
   if (batons.length === 0 && (history.length === 0 || (world.compacts && !isFormat2))) return;
   assert.equal(batons.length, 1, `${path} has batons ${batons.map(batonName).join(", ")}`);
@@ -179,7 +179,7 @@ async function checkRetirement(world: Simulation, { history, revisions }: Engine
 }
 
 /** Checks that the rebuilt index agrees with the journals (I8). */
-function checkIndex(redis: FakeRedis, path: string, history: readonly Told[]): void {
+function checkIndex(redis: FakeRedis, path: string, history: readonly Reported[]): void {
   const key = redis.keys.find((each) => each.endsWith(`:f:${pathHash(path as FilePath)}`));
   const fields = key === undefined ? undefined : redis.hash(key);
   const newest = history.at(-1);

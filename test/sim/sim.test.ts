@@ -4,8 +4,8 @@ import { once } from "node:events";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
+import { HAPPENINGS } from "./fault-injector.js";
 import { CUTS_OF_TWO } from "./history-disk.js";
-import { HAPPENINGS } from "./mishaps.js";
 import { runSeed } from "./run.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);

@@ -44,7 +44,8 @@ export class Authority {
   /** Signs a certificate. */
   issue({ subject = "/", names = [], days = 1 }: Wanted): Pair {
     const pair = this.#next();
-    const [request, extensions] = [`${pair.cert}.csr`, `${pair.cert}.ext`];
+    const request = `${pair.cert}.csr`;
+    const extensions = `${pair.cert}.ext`;
     const types = names.map((name) => [name.slice(0, name.indexOf(":")), name.slice(name.indexOf(":") + 1)]);
     const lines = types.map(([type, value], at) => `${type}.${at} = ${value?.replaceAll("\\", "\\\\")}`);
     // Without any extension it would be a certificate of version 1, which rustls refuses.

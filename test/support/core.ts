@@ -123,7 +123,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
     log,
   );
   const observer: Observer = { stage: (_stage, _operation, call) => call() };
-  const told = {
+  const reported = {
     leave,
     warn: (_what: string, error: unknown) => log(error),
     stuck: (_dead: string, error: unknown) => log(error),
@@ -132,7 +132,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
   const host = thisHost(volume.bootId);
   const timeNotes = options.notesTime && new ExpendableFiles(volume, "clock");
   const outside = { volume, host, index, leases, observer, timeNotes, packs: { keys: options.packKeys } };
-  const engine = await buildEngine(outside, config, told).catch(async (error: unknown) => {
+  const engine = await buildEngine(outside, config, reported).catch(async (error: unknown) => {
     leases.close();
     index.close();
     await real.close();

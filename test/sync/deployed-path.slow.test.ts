@@ -34,7 +34,8 @@ const [guarded, dir] = await Promise.all([Guarded.prepare(cleanup, RULES, { amy:
 const { volume } = guarded;
 writeFileSync(`${dir}/rules.yaml`, JSON.stringify({ rules: CONTENT_RULES }));
 const replica = await guarded.start({ contentRulesFile: `${dir}/rules.yaml` });
-const [amy, ops] = [clientOf(cleanup, replica, "amy"), clientOf(cleanup, replica, "ops")];
+const amy = clientOf(cleanup, replica, "amy");
+const ops = clientOf(cleanup, replica, "ops");
 for (const name of ["amy", "ops"]) writeFileSync(`${dir}/${name}`, name, { mode: 0o600 });
 
 /** All that a command prints, which must end with `code`. */

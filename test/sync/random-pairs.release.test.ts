@@ -33,8 +33,11 @@ function grow(root: string, shared: number, own: () => number, depth = 0): void 
   for (const name of NAMES) {
     const at = `${root}/${name}`;
     const type = pick(["file", "file", "link", depth < 2 ? "directory" : "none", ...Array(depth * 4 + 1).fill("none")]);
-    const [content, mode, target] = [pick(CONTENTS), pick([0o644, 0o400, 0o755]), pick(TARGETS)];
-    const [seconds, seed] = [pick([1, 1_700_000_000, 4_000_000_000]), Math.floor(common() * 2 ** 31)];
+    const content = pick(CONTENTS);
+    const mode = pick([0o644, 0o400, 0o755]);
+    const target = pick(TARGETS);
+    const seconds = pick([1, 1_700_000_000, 4_000_000_000]);
+    const seed = Math.floor(common() * 2 ** 31);
     if (type === "directory") grow(at, seed, own, depth + 1);
     if (type === "file") writeFileSync(at, content, { mode });
     if (type === "link") symlinkSync(target, at);
@@ -47,12 +50,10 @@ const { dir, volume, json, fails } = await startSite();
 for (let seed = FIRST_SEED; seed < FIRST_SEED + PAIRS; seed++)
   test(`seed ${seed}: sync gives what rsync gives, does what its dry run lists, and is undone`, { skip }, async () => {
     const random = randomFrom(seed);
-    const [first, second, expected, live] = [
-      `${dir}/${seed}-1/`,
-      `${dir}/${seed}-2/`,
-      `${dir}/${seed}-e/`,
-      `${volume}/${seed}/`,
-    ];
+    const first = `${dir}/${seed}-1/`;
+    const second = `${dir}/${seed}-2/`;
+    const expected = `${dir}/${seed}-e/`;
+    const live = `${volume}/${seed}/`;
     for (const root of [first, second]) grow(root, seed + 1e6, random);
     rsync(first, expected);
     // Half of the first trees are another program's, and have no revisions.

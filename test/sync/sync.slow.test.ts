@@ -100,7 +100,8 @@ test("sync overwrites nothing that has changed since its comparison", async () =
 test("an interrupted sync changes nothing, and the same command sends only the rest", async () => {
   const local = plant(`${dir}/f`, {});
   for (const name of "abcd") writeFileSync(`${local}/${name}`, randomBytes(6 * MiB));
-  const [first, second] = [await Relay.start(cleanup, replica.address), await Relay.start(cleanup, replica.address)];
+  const first = await Relay.start(cleanup, replica.address);
+  const second = await Relay.start(cleanup, replica.address);
   const stop = new AbortController();
   first.afterBytes(20 * MiB, () => stop.abort());
   const { code, stderr } = await runHere(["sync", local, "f"], { SAFEFILE_ADDRESS: first.address }, stop.signal);

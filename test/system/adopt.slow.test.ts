@@ -67,7 +67,8 @@ test("a large file is adopted completely", async () => {
 });
 
 test("a name that is not UTF-8 needs a new name, and names that differ in one byte are different files", async () => {
-  const [one, other] = [Buffer.from("caf\xe9.txt", "latin1"), Buffer.from("caf\xe8.txt", "latin1")];
+  const one = Buffer.from("caf\xe9.txt", "latin1");
+  const other = Buffer.from("caf\xe8.txt", "latin1");
   await put("latin", one, "one");
   await put("latin", other, "other");
   const { code, fields, message } = await send({ directory: "latin", name: one });

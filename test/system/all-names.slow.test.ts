@@ -19,9 +19,10 @@ for name in $'Fe\xcc\x81vrier/'{list,$'d\xfc/\xff'} Fev $'caf'{$'\xc3\xa9',$'e\x
 do printf '%q\n' "$name" > "src/$name"; done
 seq 300000 > src/$'large\xe9'; ln -s $'Fe\xcc\x81vrier/d\xfc' src/$'link\xe9'`;
 
-async function scene(t: TestContext, env: Record<string, string> = {}) {
+async function fixture(t: TestContext, env: Record<string, string> = {}) {
   const cleanup = Cleanup.of(t);
-  const [{ volume, replica }, cwd] = [await startWorld(cleanup, env), await tempDir(cleanup)];
+  const { volume, replica } = await startWorld(cleanup, env);
+  const cwd = await tempDir(cleanup);
   const variables = { ...process.env, NODE, MAIN, V: volume, SAFEFILE_ADDRESS: replica.address, LC_ALL: "C" };
   const sh = async (script: string): Promise<string> =>
     (await promisify(execFile)("bash", ["-c", `${PRELUDE}\n${script}`], { cwd, env: variables })).stdout;
@@ -30,7 +31,7 @@ async function scene(t: TestContext, env: Record<string, string> = {}) {
 }
 
 test("all names are captured, restored, moved, copied and deleted", async (t) => {
-  const sh = await scene(t);
+  const sh = await fixture(t);
   await sh(`cp -a src $V/s; safefile snapshot create s first; safefile status s --check
       rm -r $V/s; safefile restore s --tree --snapshot first; same src $V/s
       safefile mv s m; safefile cp -r m c; same src $V/c; safefile status --check
@@ -39,7 +40,7 @@ test("all names are captured, restored, moved, copied and deleted", async (t) =>
 });
 
 test("all names travel with sync, put, deploy, get, archives and patches", async (t) => {
-  const sh = await scene(t);
+  const sh = await fixture(t);
   await sh(`safefile sync src s; same src $V/s; safefile put -r --links src p; same src $V/p
     safefile deploy src w; same src $V/w/; safefile get -r --links s got; same src got
     safefile export s > own.tar; mkdir x; tar -xf own.tar -C x; same src x/s
@@ -50,7 +51,7 @@ test("all names travel with sync, put, deploy, get, archives and patches", async
 });
 
 test("a person copies a spelling, types the bytes, or is told the spelling; globs see the name itself", async (t) => {
-  const sh = await scene(t);
+  const sh = await fixture(t);
   await sh("cp -a src $V/s");
   assert.equal(await sh("safefile ls s/Fe�CC81�vrier/d�FC�"), "�FF�\n");
   await sh(String.raw`safefile get s/$'caf\xe9' $'to\xe9'; same src/$'caf\xe9' $'to\xe9'; safefile put $'to\xe9' s/`);
@@ -63,13 +64,13 @@ test("a person copies a spelling, types the bytes, or is told the spelling; glob
 });
 
 test("a local name in NFD updates the name in NFC that an older version has written", async (t) => {
-  const sh = await scene(t);
+  const sh = await fixture(t);
   await sh(String.raw`mkdir mac $V/s; echo new > mac/$'e\xcc\x81'; echo old > $V/s/é; safefile sync mac s --delete`);
   assert.equal(await sh("cd $V/s; grep -r ."), "é:new\n");
 });
 
 test("the snapshots of a file server are skipped, and no path leads into them", async (t) => {
-  const sh = await scene(t, { SAFEFILE_VOLUME_KIND: "network" });
+  const sh = await fixture(t, { SAFEFILE_VOLUME_KIND: "network" });
   // A filer has that name in every directory.
   await sh("mkdir -p $V/.safefile/.snapshot $V/s/.snapshot/hourly; echo a | tee $V/s/a > $V/s/.snapshot/hourly/a");
   assert.match(await sh("safefile capture s 2>&1"), /skipped +s\/\.snapshot holds the snapshots/);

@@ -11,7 +11,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { ownerToGive } from "../support/rights.js";
 import { startWorld, type World } from "../support/world.js";
-import { Asking } from "./asking.js";
+import { ShortCalls } from "./short-calls.js";
 
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 
@@ -28,7 +28,7 @@ const bytes = (text: string) => Buffer.from(text);
 const text = (name: string) => readFile(at(name), "utf8");
 const modeOf = async (name: string) => (await lstat(at(name))).mode & 0o7777;
 
-const { call, refusal, history } = new Asking(() => world);
+const { call, refusal, history } = new ShortCalls(() => world);
 
 const write = async (name: string, content: string | Buffer, options = {}) =>
   (await call(files.writeFile, { path: name, data: Buffer.from(content as string), options })).result as MutationResult;

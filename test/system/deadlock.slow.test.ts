@@ -5,8 +5,8 @@ import test from "node:test";
 import { isReason } from "@safefile/client";
 import { Leases } from "../../services/locks/leases/leases.js";
 import { listAll } from "../../services/locks/leases/view.js";
+import { leaseRequest } from "../locks/leases/lease-request.js";
 import { LIMITS as SHARED } from "../locks/leases/servers.js";
-import { wish } from "../locks/leases/wish.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld, stateOf } from "../support/world.js";
 
@@ -32,7 +32,7 @@ test("a transaction in a deadlock with a client of another replica is aborted an
   const isWaiting = async (): Promise<boolean> =>
     (await listAll(other.quorum)).some(({ state }) => state === "waiting");
 
-  const x = await other.acquire(wish("x", { party: "session" }));
+  const x = await other.acquire(leaseRequest("x", { party: "session" }));
   const before = await stateOf(volume);
   const content = Buffer.from("after");
   const refused = client
@@ -40,7 +40,7 @@ test("a transaction in a deadlock with a client of another replica is aborted an
     .catch((error: unknown) => error);
   while (!(await isWaiting())) await new Promise((resolve) => setTimeout(resolve, 10));
   // This closes the cycle: the session waits for the transaction, which waits for the session's lock.
-  const y = await other.acquire(wish("y", { party: "session", waitMs: 60_000 }));
+  const y = await other.acquire(leaseRequest("y", { party: "session", waitMs: 60_000 }));
   const error = await refused;
   assert(isReason(error, "LOCK_DEADLOCK"), String(error));
   assert.deepEqual([error.outcome, error.stage, error.metadata.circle_size], ["NOT_COMMITTED", "lock", "2"]);

@@ -13,9 +13,9 @@ import {
 } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
 import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
-import { textOf } from "../../services/locks/leases/server.js";
+import { formatEntry } from "../../services/locks/leases/server.js";
 import type { LeaseId } from "../../services/model/operation.js";
-import { wish } from "../locks/leases/wish.js";
+import { leaseRequest } from "../locks/leases/lease-request.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask, type RawClient } from "../support/raw.js";
 import { startRedis } from "../support/redis.js";
@@ -51,7 +51,7 @@ type World = Awaited<ReturnType<typeof start>>;
 async function hold({ volume, keys }: World): Promise<() => Promise<void>> {
   const { volumeId } = JSON.parse(readFileSync(path.join(volume, ".safefile/format"), "utf8")) as { volumeId: string };
   const prefix = `safefile:{${volumeId}}:lock:`;
-  const { targets, owner } = wish("held.txt");
+  const { targets, owner } = leaseRequest("held.txt");
   const entry = {
     id: "somebody" as LeaseId,
     targets,
@@ -59,7 +59,7 @@ async function hold({ volume, keys }: World): Promise<() => Promise<void>> {
     under: "" as const,
     owner: { ...owner, incarnation: "", sinceMs: 0 },
   };
-  await keys.eval(LOCK_TABLE_SCRIPT, 1, prefix, "install", entry.id, textOf(entry), 600_000);
+  await keys.eval(LOCK_TABLE_SCRIPT, 1, prefix, "install", entry.id, formatEntry(entry), 600_000);
   return async () => {
     await keys.zadd(`${prefix}until`, "XX", 0, entry.id);
     await keys.del(`${prefix}i:${entry.id}`);

@@ -12,7 +12,7 @@ import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { startWorld, stateOf, type World } from "../support/world.js";
-import { Asking } from "./asking.js";
+import { ShortCalls } from "./short-calls.js";
 
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 
@@ -30,7 +30,7 @@ const bytes = (text: string) => Buffer.from(text);
 const text = (name: string) => readFile(at(name), "utf8");
 const descriptors = async () => (await readdir(`/proc/${world.replica.pid}/fd`)).length;
 
-const { call, refusal, history } = new Asking(() => world);
+const { call, refusal, history } = new ShortCalls(() => world);
 
 const write = (name: string, content: string | Buffer, options = {}) =>
   call(files.writeFile, { path: name, data: Buffer.from(content as string), options });

@@ -113,7 +113,8 @@ const SIZES = [0, 1, 64 * KIB - 1, 64 * KIB, 64 * KIB + 1, 256 * KIB + 1, MIB, M
 for (const size of SIZES) {
   test(`I4: ${size} bytes are stored, read back, replaced and restored bit for bit`, async () => {
     const { client } = world;
-    const [first, second] = [randomBytes(size), randomBytes(size)];
+    const first = randomBytes(size);
+    const second = randomBytes(size);
     for (const way of ["write", "upload"] as const) {
       const name = `sizes/${way}-${size}`;
       const made = await client[way](name, first);

@@ -50,10 +50,8 @@ export class Guarded {
   static async prepare(cleanup: Cleanup, rules: string, callers: Readonly<Record<string, string[]>>): Promise<Guarded> {
     const directory = ordinaryTemp(path.join(tmpdir(), "safefile-guarded-"));
     cleanup.defer(() => rm(directory, { recursive: true }));
-    const [identityFile, policyFile] = [
-      path.join(directory, "identities.yaml"),
-      path.join(directory, "policies.cedar"),
-    ];
+    const identityFile = path.join(directory, "identities.yaml");
+    const policyFile = path.join(directory, "policies.cedar");
     const tokens = Object.entries(callers).map(([name, groups]) => ({ name, groups, sha256: sha256Of(name) }));
     await Promise.all([writeFile(identityFile, JSON.stringify({ tokens })), writeFile(policyFile, rules)]);
     const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);

@@ -16,7 +16,8 @@ import { many, startHeld } from "./held.js";
 const cleanup = new Cleanup();
 after(() => cleanup.end());
 const { site, caller, sharing } = await startHeld(cleanup);
-const [files, recovery] = [FileOpsService.method, RecoveryService.method];
+const files = FileOpsService.method;
+const recovery = RecoveryService.method;
 await caller.call(files.writeFile, { path: "file", data: Buffer.alloc(1024 * 1024) });
 
 /** `outcome` is "OK", or the reason of the refusal. */

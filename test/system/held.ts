@@ -12,16 +12,16 @@ export const RULES = `permit (principal == Safefile::Identity::"token:a", action
 export async function startHeld(cleanup: Cleanup) {
   const site = await Guarded.prepare(cleanup, RULES, { a: [] });
   const replica = await site.start({ callerBytesPerSecondMax: 1024 ** 3 }, "test/system/held-main.js");
-  const stretches = () => replica.logs().split("held so far\n");
+  const ranges = () => replica.logs().split("held so far\n");
   /** The longest hold since the last call. */
   const heldMs = async (): Promise<number> => {
-    const { length } = stretches();
+    const { length } = ranges();
     replica.signal("SIGUSR2");
-    await until({ msMax: 60_000, pauseMs: 5 }, () => stretches().length > length);
+    await until({ msMax: 60_000, pauseMs: 5 }, () => ranges().length > length);
     return Math.max(
       0,
       ...Array.from(
-        stretches()
+        ranges()
           .at(-2)
           ?.matchAll(/held (\d+) ms/g) ?? [],
         ([, ms]) => Number(ms),

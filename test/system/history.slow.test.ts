@@ -48,7 +48,8 @@ async function pages(directory: string, pageSize: number, recursive = true): Pro
 /** Sorts paths by their names from the root down, and names by their bytes. */
 function inOrder(paths: readonly string[]): string[] {
   const compare = (left: string, right: string): number => {
-    const [a, b] = [left.split("/"), right.split("/")];
+    const a = left.split("/");
+    const b = right.split("/");
     for (let depth = 0; depth < Math.min(a.length, b.length); depth++) {
       const order = Buffer.compare(Buffer.from(a[depth]!), Buffer.from(b[depth]!));
       if (order !== 0) return order;
@@ -139,13 +140,13 @@ test("I13: a listing shows each name in its spelling, and a reserved one with it
           .map((name) => `odd/${name}`),
       );
       const leftOut = found.flatMap((page) => page.leftOut);
-      const told = leftOut.map(({ directory, name, type, reason }) => [
+      const reported = leftOut.map(({ directory, name, type, reason }) => [
         directory,
         Buffer.from(name).toString("latin1"),
         FileType[type],
         reason,
       ]);
-      assert.deepEqual(told, [["odd", ".nfs0001", "FILE", "has the reserved component .nfs0001"]]);
+      assert.deepEqual(reported, [["odd", ".nfs0001", "FILE", "has the reserved component .nfs0001"]]);
     }
 });
 

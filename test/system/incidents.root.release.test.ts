@@ -228,7 +228,8 @@ test("I3: an operation that a rival fenced is an incident", { timeout: 120_000 }
   const env = { ...FAST, SAFEFILE_LEASE_MS: "300", SAFEFILE_INCARNATION_DEAD_MS: "600000" };
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], env });
   const [paused, rival] = (await Promise.all([start(), start()])) as [Replica, Replica];
-  const [held, other] = [connect(cleanup, paused), connect(cleanup, rival)];
+  const held = connect(cleanup, paused);
+  const other = connect(cleanup, rival);
   for (let round = 0, fenced = 0; fenced === 0; round++) {
     assert.ok(round < 50, "no writer was ever met between its baton and its publish");
     // Large enough that a write spends most of its time between taking its baton and publishing.

@@ -168,7 +168,8 @@ test("a restore and its undo make every change of type, and write through no lin
   const types = Object.keys(make) as (keyof typeof make)[];
   const pairs = types.flatMap((then) => types.map((later) => ({ name: `types/${then}-${later}`, then, later })));
   for (const { name, then } of pairs) await make[then](name, "same");
-  const [wanted, point] = [await treeOf(at("types")), await now()];
+  const wanted = await treeOf(at("types"));
+  const point = await now();
   for (const { name, then, later } of pairs) {
     if (then !== "nothing") await client.remove(name, { recursive: true });
     if (later !== "directory" || then !== "nothing") await make[later](name, outside);
@@ -187,7 +188,8 @@ test("a restore gives an existing directory its rights back, and an undo takes t
   for (const name of ["rights/ruined", "rights/by-hand"]) await client.makeDirectory(name, { mode: 0o750 });
   await write("rights/ruined/file");
   await chmod(at("rights/by-hand"), 0o700);
-  const [then, point] = [await rightsAt(at("rights/ruined")), await now()];
+  const then = await rightsAt(at("rights/ruined"));
+  const point = await now();
   await write("rights/by-hand/file");
   await hand(at("rights/ruined"), OWNER.gid, 0o2777);
   await setAcl(at("rights/ruined"), "default", [
@@ -195,7 +197,8 @@ test("a restore gives an existing directory its rights back, and an undo takes t
     ["group", 5],
     ["others", 0],
   ]);
-  const [ruined, { ino }] = [await rightsAt(at("rights/ruined")), await lstat(at("rights/ruined"))];
+  const ruined = await rightsAt(at("rights/ruined"));
+  const { ino } = await lstat(at("rights/ruined"));
   const done = await run(client, { path: "rights", tree: true, point });
   assert.deepEqual(
     done.lines.filter((line) => !line.startsWith("UNCHANGED")),

@@ -23,10 +23,8 @@ test("when two sessions wait for each other at two replicas, the younger one is 
   })().catch(() => undefined);
   const a = await acquire(one, [exclusive("d1/a")], { session: "older" });
   const b = await acquire(two, [exclusive("d1/b")], { session: "younger" });
-  const [elder, younger] = [
-    acquire(one, [exclusive("d1/b")], { session: "older", waitMs: 60_000 }),
-    acquire(two, [exclusive("d1/a")], { session: "younger", waitMs: 60_000 }),
-  ];
+  const elder = acquire(one, [exclusive("d1/b")], { session: "older", waitMs: 60_000 });
+  const younger = acquire(two, [exclusive("d1/a")], { session: "younger", waitMs: 60_000 });
   assert.equal(await reasonOf(younger), "LOCK_DEADLOCK");
   await release(two, b);
   const got = await elder;

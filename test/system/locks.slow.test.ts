@@ -92,7 +92,8 @@ test("changes under the lock succeed on both replicas, for paths that it covers 
 });
 
 test("a change under a shared lock waits for the other holders", async () => {
-  const [mine, theirs] = [await acquire(one, [shared("s")]), await acquire(two, [shared("s")])];
+  const mine = await acquire(one, [shared("s")]);
+  const theirs = await acquire(two, [shared("s")]);
   assert.equal(await reasonOf(writeUnder(one, "s", "1", mine.lockId)), "LOCK_TIMEOUT");
   await release(two, theirs);
   await writeUnder(one, "s", "1", mine.lockId);

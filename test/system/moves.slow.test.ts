@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { listOf } from "../history/packs/shelf.js";
+import { listOf } from "../history/packs/fixture.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { Guarded } from "./guarded.js";

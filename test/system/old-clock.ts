@@ -2,7 +2,7 @@ import { readdir, readFile, stat, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type IncarnationId, incarnationBytes } from "../../services/model/operation.js";
 import type { OperationRecord } from "../../services/model/record.js";
-import { decodeFrame, encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../services/storage/journal/frame.js";
+import { decodeFrame, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType } from "../../services/storage/journal/frame.js";
 import { decodeOperation, encodeOperation } from "../../services/storage/journal/record.js";
 
 /**
@@ -30,7 +30,7 @@ function redateFrames(bytes: Buffer, incarnation: Buffer, dateOf: (record: Opera
       const record = decodeOperation(new Uint8Array(frame.payload));
       const payload = encodeOperation({ ...record, timeMs: dateOf(record) });
       if (payload.length !== frame.payload.length) throw new Error("the record would not fit into its place");
-      encodeHeader({ ...frame, payload }, incarnation).copy(bytes, offset);
+      encodeFrameHeader({ ...frame, payload }, incarnation).copy(bytes, offset);
       bytes.set(payload, offset + FRAME_HEADER_BYTES);
     }
     offset += FRAME_HEADER_BYTES + frame.payload.length;

@@ -113,7 +113,8 @@ test("a replica that is not root", { skip: !IS_ROOT && "files of other users nee
     await client.write("files/f", Buffer.from("new"));
     assert.equal(String(Buffer.from((await client.stat("files/f")).xattrs.note ?? [])), "kept");
     for (const sizeBytes of [10, 2_000_000]) {
-      const [path, bytes] = [`files/${sizeBytes}`, Buffer.alloc(sizeBytes, "x")];
+      const path = `files/${sizeBytes}`;
+      const bytes = Buffer.alloc(sizeBytes, "x");
       await client.write(path, bytes, { mode: 0 });
       await client.move(path, `${path}.moved`);
       await client.remove(`${path}.moved`);

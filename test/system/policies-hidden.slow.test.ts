@@ -61,7 +61,7 @@ async function listed(caller: Caller, directory: string, pageSize: number, recur
       pageSize,
       pageToken,
     });
-    const [text] = [Buffer.from(nextPageToken, "base64url").toString()];
+    const text = Buffer.from(nextPageToken, "base64url").toString();
     if (caller !== ops) assert.doesNotMatch(text, new RegExp(HIDDEN));
     assert(files.length + leftOut.length === pageSize || nextPageToken === "", "a page in the middle is short");
     found.push(...files.map((each) => each.path), ...leftOut.map((each) => `${each.directory}/?`));
@@ -117,10 +117,15 @@ test("locks, waits and deadlocks show no hidden path", async () => {
       ownerName: `${name} owner`,
       lockWait: { seconds: BigInt(waitSeconds), nanos: 0 },
     });
-  const [{ lock: first }, { lock: second }] = [
-    await ops.call(locking.acquireLock, { targets: [{ path: "open/2" }, { path: "zebra/0" }], session: "o" }),
-    await ops.call(locking.acquireLock, { targets: [{ path: "zebra/3" }], session: "p", ownerName: HIDDEN }),
-  ];
+  const { lock: first } = await ops.call(locking.acquireLock, {
+    targets: [{ path: "open/2" }, { path: "zebra/0" }],
+    session: "o",
+  });
+  const { lock: second } = await ops.call(locking.acquireLock, {
+    targets: [{ path: "zebra/3" }],
+    session: "p",
+    ownerName: HIDDEN,
+  });
   const { lock: own } = await amy.call(locking.acquireLock, { targets: [{ path: "open/1" }], session: "a" });
   assert(first && second && own);
   const waits = [lock(ops, "open/1", "p", 20), lock(ops, "zebra/3", "o", 20)];

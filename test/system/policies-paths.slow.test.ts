@@ -32,11 +32,9 @@ const cleanup = new Cleanup();
 const guarded = await Guarded.prepare(cleanup, RULES, { allowed: [], denied: [] });
 const replica = await guarded.start();
 after(() => cleanup.end());
-const [allowed, denied, unknown] = [
-  guarded.as(replica, "allowed"),
-  guarded.as(replica, "denied"),
-  guarded.as(replica, "unknown"),
-];
+const allowed = guarded.as(replica, "allowed");
+const denied = guarded.as(replica, "denied");
+const unknown = guarded.as(replica, "unknown");
 
 const isPath = ({ name, message }: DescField): boolean => !message && /^(path|.*_path|directory)$/.test(name);
 

@@ -140,9 +140,9 @@ test("`restore` names the files that it left alone, with the reason, and has its
   assert.match(shown.stdout, /^left alone told\/log$/m);
   assert.match(shown.stderr, /^safefile: told\/log: It was written by another program later/m);
   assert.match(shown.stderr, /1 file was left alone/);
-  const told = await safefile(["--json", ...args], { address: world.replica.address });
-  assert.equal(told.code, 7);
-  const lines = jsonLines(told.stdout);
+  const reported = await safefile(["--json", ...args], { address: world.replica.address });
+  assert.equal(reported.code, 7);
+  const lines = jsonLines(reported.stdout);
   const left = lines.find(({ action }) => action === "left");
   assert.equal(left?.path, "told/log");
   assert.match(String(left?.note), /whether it existed then is not known/);

@@ -158,10 +158,10 @@ test("globs select files as documented", async () => {
 test('overwrite "never" only makes missing files, and a dry run only reports', async () => {
   const { operation, then } = await treeThatChanged("never");
   const state = await stateOf(world.volume);
-  const told = await restore("never", { ...point(operation), deleteExtra: true, dryRun: true });
+  const reported = await restore("never", { ...point(operation), deleteExtra: true, dryRun: true });
   assert.deepEqual(await stateOf(world.volume), state);
   const wanted = ["DELETED never/gone.txt", "DELETED never/new.txt", "RESTORED never/changed.txt"];
-  assert.deepEqual(told.items.slice(0, 3), wanted);
+  assert.deepEqual(reported.items.slice(0, 3), wanted);
   const done = await restore("never", { ...point(operation), overwrite: "never" });
   const kept = [".hidden", "changed.txt", "kept.txt", "last.txt"].map((name) => `KEPT never/${name}`);
   assert.deepEqual(done.items, [...kept, "RESTORED never/deep/deleted.txt"].sort());

@@ -135,7 +135,8 @@ test("a caller sees the snapshots in which it may read, and deletes only with th
     permit (principal in Safefile::Group::"some", action, resource in Safefile::Path::"top/open");`;
   const guarded = await Guarded.prepare(Cleanup.of(t), rules, { all: ["all"], some: ["some"] });
   const served = await guarded.start();
-  const [all, some] = [guarded.as(served, "all"), guarded.as(served, "some")];
+  const all = guarded.as(served, "all");
+  const some = guarded.as(served, "some");
   const { createSnapshot, listSnapshots, getSnapshot, deleteSnapshot } = SnapshotService.method;
   for (const tree of ["open", "closed"]) await mkdir(path.join(guarded.volume, "top", tree), { recursive: true });
   await all.call(createSnapshot, { path: "top", name: "top", exclude: ["closed/secret"] });

@@ -41,7 +41,8 @@ async function checkSparse(name: string, content: Buffer): Promise<void> {
 for (const endsInHole of [true, false])
   test(`a sparse file with ${endsInHole ? "a hole" : "data"} at its end stays sparse in its backup and in an upload`, async () => {
     const { client } = world;
-    const [name, upload] = [`disk-${endsInHole}`, `upload-${endsInHole}`];
+    const name = `disk-${endsInHole}`;
+    const upload = `upload-${endsInHole}`;
     const content = await makeSparse(name, endsInHole);
     await client.write(name, Buffer.from("small"));
     await client.write(upload, content);

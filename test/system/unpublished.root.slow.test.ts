@@ -16,7 +16,7 @@ import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { connect } from "../support/world.js";
-import { submit, writing } from "../trees/course.js";
+import { submit, writing } from "../trees/scenario.js";
 
 const OBSTACLES = 'chattr +i frozen; chown 4321 foreign; mv "it\'s" before; echo other >"it\'s"';
 
@@ -43,14 +43,17 @@ test("changes that cannot be published stop only themselves, and the commands of
 }, async (t) => {
   const cleanup = Cleanup.of(t);
   const volume = SmallDisk.make(cleanup, "ext4").live;
-  const [redis, mirror, spare] = [await startRedis({ cleanup }), await tempDir(cleanup), await tempDir(cleanup)];
+  const redis = await startRedis({ cleanup });
+  const mirror = await tempDir(cleanup);
+  const spare = await tempDir(cleanup);
   const shell = (command: string) => execFileSync("sh", ["-ec", command], { cwd: volume });
   await commitAll(volume, redis.url);
   giveToOrdinaryUser(volume, mirror);
   shell(OBSTACLES);
   const config = { mirrorUrl: pathToFileURL(mirror).href, heartbeatMs: 200 };
   const start = () => startReplica({ cleanup, volume, redis: [redis.url], config });
-  const [one, two] = [await start(), await start()];
+  const one = await start();
+  const two = await start();
   const run = async (replica: Replica, code: number, ...words: string[]): Promise<string> => {
     const { stdout, stderr, ...ended } = await safefile(words, replica);
     assert.equal(ended.code, code, stdout + stderr);

@@ -143,7 +143,8 @@ test("a digest on demand is computed only to resume and to repeat", { timeout },
   const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const client = new SafefileClient({ address: cluster.running[0]!.replica.address });
   cleanup.defer(() => client.close());
-  const [one, other] = [BYTES.subarray(0, 2 * MIB), BYTES.subarray(2 * MIB, 4 * MIB)];
+  const one = BYTES.subarray(0, 2 * MIB);
+  const other = BYTES.subarray(2 * MIB, 4 * MIB);
   let digests = 0;
   const upload = (name: string, bytes: Buffer, options: UploadOptions) =>
     client.upload(name, () => [bytes], {
@@ -187,7 +188,8 @@ test("a second `put` uses the bytes that the first left, unless the file has cha
   const cleanup = Cleanup.of(t);
   const cluster = await Cluster.start(cleanup, 1, CONFIG);
   const cwd = await tempDir(cleanup);
-  const [one, other] = [BYTES.subarray(0, 2 * MIB), BYTES.subarray(2 * MIB, 4 * MIB)];
+  const one = BYTES.subarray(0, 2 * MIB);
+  const other = BYTES.subarray(2 * MIB, 4 * MIB);
   let sent = 0;
   const { address } = await flaky(cleanup, cluster.running[0]!.replica.address, MIB, 0, () => sent++);
   const put = async (...args: string[]) => (await safefile(["put", "large", ...args], { address, cwd })).code;

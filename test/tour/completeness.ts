@@ -5,7 +5,7 @@ import type { DescService } from "@bufbuild/protobuf";
 import * as api from "@safefile/client";
 import type { Command } from "commander";
 import { commandTree } from "../clients/in-process.js";
-import type { Chapter } from "./visit.js";
+import type { Chapter } from "./step-context.js";
 
 /** These write the files of a set-up and touch no volume. */
 const SETUP_COMMANDS = ["init", "add-replica", "renew"];

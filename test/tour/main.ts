@@ -18,8 +18,10 @@ const secondsSince = (startMs: number): string => `${((performance.now() - start
 let failedInAll = 0;
 
 for (let round = 1; round <= Number(times); round++) {
-  const [cleanup, roundStartMs] = [new Cleanup(), performance.now()];
-  let [passed, failed] = [0, 0];
+  const cleanup = new Cleanup();
+  const roundStartMs = performance.now();
+  let passed = 0;
+  let failed = 0;
   const check: Check = async (title, step) => {
     if (!wanted.test(title)) return;
     const startMs = performance.now();

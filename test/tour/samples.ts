@@ -39,7 +39,8 @@ const LINKS = {
  * directory `sealed`. `large` also has the files of a real package in `lib`, and `video.bin`.
  */
 export async function makeSamples({ home, cell }: Stage): Promise<void> {
-  const [small, large] = [`${home}/small`, `${home}/large`];
+  const small = `${home}/small`;
+  const large = `${home}/large`;
   const made = async (name: string): Promise<string | Buffer> => {
     await mkdir(onDisk(path.dirname(name)), { recursive: true });
     return onDisk(name);

@@ -23,7 +23,7 @@ import { trees } from "./chapters/trees.js";
 import { completeness } from "./completeness.js";
 import { makeSamples } from "./samples.js";
 import { Stage } from "./stage.js";
-import { type Chapter, Visit } from "./visit.js";
+import { type Chapter, StepContext } from "./step-context.js";
 import { Writers } from "./writers.js";
 
 /** The chapters that run beside the writers, in their order. */
@@ -56,13 +56,13 @@ export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<
   const stage = await Stage.build(cleanup, cell);
   await makeSamples(stage);
   let stepCount = 0;
-  const visit = async (step: Chapter[string]) => visitOnce(stage, `${stage.home}/step-${stepCount++}`, step);
+  const context = async (step: Chapter[string]) => visitOnce(stage, `${stage.home}/step-${stepCount++}`, step);
   const go = async (chapter: Chapter): Promise<void> => {
-    for (const [title, step] of Object.entries(chapter)) await check(title, () => visit(step));
+    for (const [title, step] of Object.entries(chapter)) await check(title, () => context(step));
   };
   const writers = new Writers();
 
-  await visit(tokens);
+  await context(tokens);
   await stage.startReplicas();
   await writers.start(stage);
   if (cell.isTight) await go(rescue);
@@ -94,14 +94,14 @@ export async function testTour(t: TestContext, cell: CellName): Promise<void> {
 async function visitOnce(stage: Stage, local: string, step: Chapter[string]): Promise<void> {
   const startMs = Date.now();
   await stage.makeDirectory(local);
-  const visit = new Visit(stage, local);
+  const context = new StepContext(stage, local);
   try {
-    await step(visit);
+    await step(context);
   } catch (error) {
     const warnings = stage.warnings(startMs).join("\n") || "none";
     const what = error instanceof Error && error.name === "AssertionError" ? error.stack : inspect(error);
-    throw new Error(`${what}\n\nThe last commands:\n${visit.transcript()}\n\nWarnings of the replicas:\n${warnings}`);
+    throw new Error(`${what}\n\nThe last commands:\n${context.transcript()}\n\nWarnings of the replicas:\n${warnings}`);
   } finally {
-    await visit.end();
+    await context.end();
   }
 }

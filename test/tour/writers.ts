@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import type { SafefileClient } from "@safefile/client";
 import type { Stage } from "./stage.js";
+import type { StepContext } from "./step-context.js";
 import { directory, file } from "./tree.js";
-import type { Visit } from "./visit.js";
 
 /** The directory of the writers on the volume. */
 export const BUSY = "busy";
@@ -38,7 +38,7 @@ export class Writers {
   }
 
   /** Stops the writers. None may have met an error, and every acknowledged change must be there. */
-  async judge({ shows, changedByClient }: Visit): Promise<void> {
+  async judge({ shows, changedByClient }: StepContext): Promise<void> {
     await this.stop();
     changedByClient();
     assert.ok(this.errors.length === 0, `The writers met errors:\n${this.errors.join("\n")}`);
@@ -68,7 +68,8 @@ export class Writers {
       this.appends.push({ line, offset: Number((await own.append(JOURNAL, line)).offset) });
     };
     const rotate = async (text: string, round: number) => {
-      const [previous, next] = [item, `${name}-${round}`];
+      const previous = item;
+      const next = `${name}-${round}`;
       await own.write(`${BUSY}/${next}`, text, { ifRevision: 0 });
       this.files.set(next, text);
       item = next;

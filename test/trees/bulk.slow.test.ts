@@ -7,7 +7,7 @@ import { type TestContext, test } from "node:test";
 import { type Block, BlockKind } from "../../services/history/packs/block.js";
 import { Chunker } from "../../services/history/packs/chunker.js";
 import { PackFile } from "../../services/history/packs/pack-file.js";
-import type { LargeChange, TreeIntent, Whole } from "../../services/model/large-change.js";
+import type { LargeChange, SubtreeIntent, TreeIntent } from "../../services/model/large-change.js";
 import type { FilePath } from "../../services/model/path.js";
 import { Threads } from "../../services/model/threads.js";
 import { ANYTHING } from "../../services/trees/expansion.js";
@@ -17,8 +17,8 @@ import { DurabilityError, type Name } from "../../services/volume/volume.js";
 import { flip, stored } from "../integrity/verify/store.js";
 import { type Core, ioError, refusal, World } from "../support/core.js";
 import { aclOf } from "../support/rights.js";
-import { checkRetry, checkWhole, deploy, prepare, submit } from "./course.js";
 import { beforeFillerCalls } from "./filler-calls.js";
+import { checkRetry, checkWhole, deploy, prepare, submit } from "./scenario.js";
 
 const MIB = 1024 * 1024;
 const TIME_NS = 1_500_000_000_123_456_789n;
@@ -38,7 +38,9 @@ async function start(t: TestContext, volumeKind: "local" | "network" = "local") 
   const core = await world.core({ isUnwrapped: true, config: { volumeKind } });
   const large = (change: Partial<LargeChange>) => submit(core, { intents: [], large: { intents: [], ...change } }, "");
   const whole = (action: "move" | "copy", path: string, target: string) =>
-    large({ wholes: [{ action, path, target, precondition: ANYTHING, targetPrecondition: ANYTHING } as Whole] });
+    large({
+      wholes: [{ action, path, target, precondition: ANYTHING, targetPrecondition: ANYTHING } as SubtreeIntent],
+    });
   return { core, large, whole, at: (path: string) => `${world.root}/${path}` };
 }
 

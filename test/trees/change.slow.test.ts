@@ -10,7 +10,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { startReplica } from "../support/replica.js";
 import { connect, flush, startWorld } from "../support/world.js";
-import { assertClean, manyIn, modeAt, plant, shown, undo, write } from "./scene.js";
+import { assertClean, manyIn, modeAt, plant, shown, undo, write } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

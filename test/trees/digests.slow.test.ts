@@ -6,7 +6,7 @@ import fs from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { plant } from "../capture/engine/scene.js";
+import { plant } from "../capture/engine/fixture.js";
 import { stored } from "../integrity/verify/store.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";

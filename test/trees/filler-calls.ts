@@ -11,7 +11,9 @@ interface Asked {
   readonly answer: Int32Array;
 }
 
-const [WAITING, GOES_ON, FAILS] = [0, 1, 2];
+const WAITING = 0;
+const GOES_ON = 1;
+const FAILS = 2;
 const STAGED = /\/trees\/[^/]+\/put\//;
 
 const channel = new BroadcastChannel("filler calls");

@@ -29,7 +29,7 @@ async function live(redis: Redis, order: Omit<Order, "redisUrl">): Promise<strin
   return found;
 }
 
-export interface Place {
+export interface Location {
   /** Where each host has the volume. The processes take them in turn. */
   readonly roots: readonly string[];
   readonly volumeKind: Order["volumeKind"];
@@ -40,7 +40,7 @@ export interface Place {
 /** Only a kill before the commit makes the next process stage the files again. `say` gets a line for each kill. */
 export async function killAtEachStop(
   redis: Redis,
-  place: Place,
+  place: Location,
   stops: readonly Stop[],
   say: (line: string) => void,
 ): Promise<void> {

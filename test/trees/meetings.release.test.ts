@@ -8,7 +8,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
 import { tempVolume } from "../support/volume.js";
 import { startWorld } from "../support/world.js";
-import { assertClean, manyIn, plant, shown, write } from "./scene.js";
+import { assertClean, manyIn, plant, shown, write } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
@@ -47,15 +47,15 @@ test("a content rule refuses the whole, whether the bytes are sent, copied or mo
 for (const subtree of [false, true])
   test(`a lock of a ${subtree ? "tree" : "file"} admits only its holder, and tokens keep rising`, async () => {
     const name = `locked-${subtree}/a`;
-    const wish = { path: subtree ? path.dirname(name) : name, subtree };
-    const first = await client.locks.acquire(wish, { ttlMs: 60_000 });
+    const spec = { path: subtree ? path.dirname(name) : name, subtree };
+    const first = await client.locks.acquire(spec, { ttlMs: 60_000 });
     await assert.rejects(client.changeTree([write(name)], { lockWaitMs: 0 }), { reason: /^LOCK_/ });
     await client.changeTree([write(name, "large")], { lockId: first.lockId });
     await client.write(name, Buffer.from("small"), { lockId: first.lockId });
     await client.changeTree([write(name, "last")], { lockId: first.lockId });
     await client.locks.release(first.lockId);
     await assert.rejects(client.changeTree([write(name)], { lockId: first.lockId }), { reason: /^LOCK_/ });
-    const second = await client.locks.acquire(wish);
+    const second = await client.locks.acquire(spec);
     assert(second.targets[0]!.fencingToken > first.targets[0]!.fencingToken);
     await client.locks.release(second.lockId);
     assert.deepEqual(await shown(volume, path.dirname(name)), { a: "last" });

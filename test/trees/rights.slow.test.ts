@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SafefileClient, type TreeStep } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { Guarded } from "../system/guarded.js";
-import { plant, shown, write } from "./scene.js";
+import { plant, shown, write } from "./fixture.js";
 
 const RULES = `
 permit (principal, action, resource);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { atEachStep, type Site, type Work } from "../history/each-step.js";
 import { FakeRedis } from "../sim/fake-redis.js";
-import { checkRetry, checkWhole, deploy, prepare } from "./course.js";
+import { checkRetry, checkWhole, deploy, prepare } from "./scenario.js";
 
 const DEPLOY: Work = {
   format: 3,

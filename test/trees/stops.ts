@@ -1,6 +1,6 @@
 /** The steps of a large transaction at which tests stop it, known by its calls to the volume. */
 import assert from "node:assert/strict";
-import { DELETED, FILES, REPLACED } from "./course.js";
+import { DELETED, FILES, REPLACED } from "./scenario.js";
 
 export interface Stop {
   readonly name: string;

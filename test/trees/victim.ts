@@ -2,8 +2,8 @@
 import { writeSync } from "node:fs";
 import { startCore } from "../support/core.js";
 import { counting } from "./counting.js";
-import { checkRetry, checkWhole, deploy, prepare } from "./course.js";
 import type { Order } from "./kills.js";
+import { checkRetry, checkWhole, deploy, prepare } from "./scenario.js";
 import { stopOf, watchFor } from "./stops.js";
 
 const { root, volumeKind, redisUrl, tasks, killAt } = JSON.parse(process.argv[2] ?? "") as Order;
@@ -14,8 +14,8 @@ const tamper = counting((line) => isArmed && isStop(line) && process.kill(proces
 const options = { tamper, format: 3, config: { volumeKind } };
 const core = { ...(await startCore(root, redisUrl, options)), root };
 await core.replay.runIfNeeded();
-await core.survivor.look();
-await core.large.tend(() => undefined);
+await core.survivor.poll();
+await core.large.resolveAbandoned(() => undefined);
 if (tasks.includes("prepare")) await prepare(core);
 if (tasks.includes("check")) {
   const hasCommitted = await checkWhole(core, false);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { LiveName } from "../../services/volume/volume.js";
-import { fails, notPlain, path, put, type Rules, statOf } from "./ground.js";
+import { fails, notPlain, path, put, type Rules, statOf } from "./environment.js";
 
 /** Rules for the contents and attributes of files. */
 export const CONTENTS: Rules = {
@@ -105,7 +105,8 @@ export const CONTENTS: Rules = {
   },
 
   "writing, replacing and renaming change the times": async ({ volume }) => {
-    const [one, two] = [volume.control("one"), volume.control("two")];
+    const one = volume.control("one");
+    const two = volume.control("two");
     await put(volume, one, "first");
     const before = await statOf(volume, one);
     await volume.rename(one, two);
@@ -142,7 +143,8 @@ export const CONTENTS: Rules = {
   },
 
   "an open file outlives its names": async ({ volume }) => {
-    const [one, two] = [volume.control("one"), volume.control("two")];
+    const one = volume.control("one");
+    const two = volume.control("two");
     await put(volume, one, "first");
     await put(volume, two, "second");
     await using replaced = await volume.openRead(one);
@@ -222,7 +224,9 @@ export const CONTENTS: Rules = {
   },
 
   "copies are files of their own": async ({ volume }) => {
-    const [one, copy, target] = [volume.control("one"), volume.control("copy"), volume.control("target")];
+    const one = volume.control("one");
+    const copy = volume.control("copy");
+    const target = volume.control("target");
     await using source = await volume.create(one);
     await source.write(Buffer.alloc(10_000, "x"), 0);
     await source.setAttributes({ mode: 0o604, mtimeNs: 0n });

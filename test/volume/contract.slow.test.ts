@@ -1,15 +1,15 @@
 import { test } from "node:test";
-import { FakeDisk, type Place } from "../sim/fake-disk.js";
+import { type DirectorySlot, FakeDisk } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
 import { RULES } from "./contract.js";
-import type { Ground, Outside } from "./ground.js";
-import { realGround } from "./real-ground.js";
+import type { Environment, Outside } from "./environment.js";
+import { realEnvironment } from "./real-environment.js";
 
-function fakeGround(): Ground {
+function fakeEnvironment(): Environment {
   const disk = new FakeDisk("ordered", () => Date.now());
-  const place = (path: string): Place => {
+  const place = (path: string): DirectorySlot => {
     const parts = path.split("/");
     return { directory: disk.walk(disk.root, parts.slice(0, -1)), name: parts.at(-1) as string };
   };
@@ -27,11 +27,11 @@ function fakeGround(): Ground {
 for (const [rule, check] of Object.entries(RULES)) {
   test(`volume contract, real: ${rule}`, async (t) => {
     const cleanup = Cleanup.of(t);
-    await check(await realGround(cleanup, await tempVolume(cleanup)));
+    await check(await realEnvironment(cleanup, await tempVolume(cleanup)));
   });
   test(`volume contract, real, as on a network: ${rule}`, async (t) => {
     const cleanup = Cleanup.of(t);
-    await check(await realGround(cleanup, await tempVolume(cleanup), "network"));
+    await check(await realEnvironment(cleanup, await tempVolume(cleanup), "network"));
   });
-  test(`volume contract, fake: ${rule}`, () => check(fakeGround()));
+  test(`volume contract, fake: ${rule}`, () => check(fakeEnvironment()));
 }

@@ -1,5 +1,5 @@
 import { CONTENTS } from "./contents.js";
-import type { Rules } from "./ground.js";
+import type { Rules } from "./environment.js";
 import { LIVE } from "./live.js";
 import { NAMES } from "./names.js";
 

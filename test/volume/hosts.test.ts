@@ -4,7 +4,7 @@ import { test } from "node:test";
 import koffi from "koffi";
 import type { FilePath } from "../../services/model/path.js";
 import { cancellable } from "../../services/volume/cancellation.js";
-import { isLiftable } from "../../services/volume/lifts.js";
+import { canOverrideMode } from "../../services/volume/mode-overrides.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { volumeUser } from "../../services/volume/user.js";
 import { Cleanup } from "../support/cleanup.js";
@@ -35,7 +35,7 @@ test("where the file server maps the user, the mapped user's directories are the
   await open(dir);
   assert.deepEqual([volumeUser(), fs.readdirSync(`${dir}/.safefile`)], [{ uid, gid }, []]);
   await using closed = await fs.promises.open(`${dir}/closed`);
-  assert(await isLiftable(closed.fd));
+  assert(await canOverrideMode(closed.fd));
 });
 
 test("a cancellation ends the copy and the digest of a large file, and leaves no part of the copy", async (t) => {

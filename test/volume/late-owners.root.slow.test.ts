@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { chownSync, writeFileSync } from "node:fs";
 import { chmod, open, readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { again } from "../../services/volume/steady.js";
+import { retryOnEstale } from "../../services/volume/network-calls.js";
 import { Cleanup } from "../support/cleanup.js";
 import { IS_ROOT, ORDINARY_USER } from "../support/ordinary-user.js";
 import { tempVolume } from "../support/volume.js";
@@ -12,7 +12,7 @@ test("a call waits for the owner of a file that root has just made", { skip: !IS
   await chmod(top, 0o755);
   await using directory = await open(top);
   let refusals = 0;
-  const read = again(async (name) => {
+  const read = retryOnEstale(async (name) => {
     process.seteuid?.(ORDINARY_USER.uid);
     const [answer] = await Promise.allSettled([readFile(`${top}/${name.split("/").at(-1)}`, "utf8")]);
     process.seteuid?.(0);

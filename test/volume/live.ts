@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { NO_ACL } from "../../services/model/acl.js";
-import { fails, liveText, notPlain, path, put, type Rules } from "./ground.js";
+import { fails, liveText, notPlain, path, put, type Rules } from "./environment.js";
 
 /** Rules for paths below the root, where other programs make changes at the same time. */
 export const LIVE: Rules = {
@@ -139,10 +139,10 @@ export const LIVE: Rules = {
     await outside.write("a/plain", "plain");
     await outside.write("top", "top level");
     for (const none of ["none", "a/none", "none/none", "a/directory", "a/link", "link/plain", "a/special", "a/plain/x"])
-      for (const bytesMax of [0, 10]) assert.equal(await volume.glance(path(none), bytesMax), undefined, none);
+      for (const bytesMax of [0, 10]) assert.equal(await volume.statAndRead(path(none), bytesMax), undefined, none);
     for (const [file, content] of Object.entries({ "a/plain": "plain", top: "top level" })) {
       for (const bytesMax of [0, 3, 5, 100]) {
-        const found = await volume.glance(path(file), bytesMax);
+        const found = await volume.statAndRead(path(file), bytesMax);
         // On a network volume the single calls are as fast, so a glance gives nothing.
         if (volume.kind === "network") assert.equal(found, undefined);
         else {
@@ -157,7 +157,7 @@ export const LIVE: Rules = {
     await using live = await volume.locate(path("a/attributed"));
     await using handle = await volume.create(live);
     await handle.setAttributes({ mode: 0o644, mtimeNs: 0n, xattrs: { note: value, other: Buffer.from("") } });
-    const found = await volume.glance(path("a/attributed"), 10);
+    const found = await volume.statAndRead(path("a/attributed"), 10);
     if (volume.kind === "network") return;
     const { note, other, ...rest } = found?.extended.xattrs ?? {};
     assert.deepEqual([Buffer.from(note ?? []), Buffer.from(other ?? [])], [value, Buffer.from("")]);

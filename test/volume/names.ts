@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { pathHash } from "../../services/model/path.js";
 import { codeOf, type Name } from "../../services/volume/volume.js";
-import { fails, path, put, type Rules, statOf } from "./ground.js";
+import { fails, path, put, type Rules, statOf } from "./environment.js";
 
 /** Rules for calls that change names. */
 export const NAMES: Rules = {
   "rename moves, replaces files, and fails without its source": async ({ volume }) => {
-    const [one, two, three] = [volume.control("one"), volume.control("two"), volume.control("three")];
+    const one = volume.control("one");
+    const two = volume.control("two");
+    const three = volume.control("three");
     await fails(volume.rename(one, two), "ENOENT");
     await put(volume, one, "first");
     await put(volume, two, "second");
@@ -46,7 +48,8 @@ export const NAMES: Rules = {
   },
 
   "rename between two names of one file does nothing": async ({ volume }) => {
-    const [one, two] = [volume.control("one"), volume.control("two")];
+    const one = volume.control("one");
+    const two = volume.control("two");
     await put(volume, one, "same");
     await volume.link(one, two);
     await volume.rename(one, two);
@@ -55,7 +58,9 @@ export const NAMES: Rules = {
   },
 
   "link gives a second name and never replaces": async ({ volume }) => {
-    const [one, two, three] = [volume.control("one"), volume.control("two"), volume.control("three")];
+    const one = volume.control("one");
+    const two = volume.control("two");
+    const three = volume.control("three");
     await fails(volume.link(one, two), "ENOENT");
     await put(volume, one, "first");
     await put(volume, three, "third");
@@ -130,9 +135,10 @@ export const NAMES: Rules = {
     }
   },
 
-  "a link is made with its owner and time, renamed over a file, and never followed": async (ground) => {
-    const { volume, outside, mayGive } = ground;
-    const [target, name] = [Buffer.from("../caf\xe9", "latin1"), volume.control("link")];
+  "a link is made with its owner and time, renamed over a file, and never followed": async (environment) => {
+    const { volume, outside, mayGive } = environment;
+    const target = Buffer.from("../caf\xe9", "latin1");
+    const name = volume.control("link");
     const wanted = { mtimeNs: 10n ** 18n, owner: mayGive ? { uid: 12, gid: 34 } : undefined };
     const made = await volume.makeLink(name, target, wanted);
     assert.deepEqual([made.type, made.sizeBytes, made.mtimeNs], ["symlink", target.length, wanted.mtimeNs]);

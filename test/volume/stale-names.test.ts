@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { readWhole, untilFresh, withoutStaleNames } from "../../services/volume/stale-names.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
-import { UNDISTURBED } from "../sim/meddling.js";
+import { UNDISTURBED } from "../sim/interference.js";
 
 /** `meanwhile` runs once, on the other host, before the reader's first call of the kind `before`. */
 async function site(code: string, before: string, meanwhile: (other: FakeVolume) => Promise<void>) {
@@ -17,8 +17,8 @@ async function site(code: string, before: string, meanwhile: (other: FakeVolume)
     isDue = false;
     await meanwhile(other);
   };
-  const meddling = { ...UNDISTURBED, turn, dropsOpenFile: () => code };
-  const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", meddling));
+  const interference = { ...UNDISTURBED, turn, dropsOpenFile: () => code };
+  const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", interference));
   return { volume, name: volume.control("note") };
 }
 
@@ -64,7 +64,8 @@ test("a mount that stays stale is no missing file, and repeats within repeats do
 });
 
 test("a file that is replaced during every pause is read by a repeat that follows at once", async () => {
-  let [calls, isCurrent] = [0, false];
+  let calls = 0;
+  let isCurrent = false;
   const read = async (): Promise<string> => {
     // The first calls lose their race against the other host.
     if (++calls > 20 && isCurrent) return "read";

@@ -80,8 +80,8 @@ function toTime(date: Date | undefined) {
 async function follow({ client, output, signal }: CommandContext, flags: AuditFlags): Promise<void> {
   output.onlyPrints();
   try {
-    const told = client.watchEvents({ includeAudit: true, resumeToken: flags.resumeToken, signal });
-    for await (const { event, eventTime, message, resumeToken } of told) {
+    const reported = client.watchEvents({ includeAudit: true, resumeToken: flags.resumeToken, signal });
+    for await (const { event, eventTime, message, resumeToken } of reported) {
       const about = { event: event.case, eventTime: timeText(eventTime), resumeToken };
       if (event.case === "audit") await output.item({ ...about, ...documentOf(event.value) }, lineOf(event.value));
       else if (event.case === "auditAnchor")
@@ -99,15 +99,14 @@ async function verify(context: CommandContext, { anchor = [] }: AuditFlags, volu
   const request = { volume, anchors: anchor.map((each) => each.trim()) };
   const found = await client.call(AdminService.method.verifyAudit, request, { signal, deadlineMs });
   const { problems } = found;
-  const [problemCount, chains, events] = [
-    Number(found.problemCount),
-    Number(found.chainCount),
-    Number(found.eventCount),
-  ];
+  const problemCount = Number(found.problemCount);
+  const chains = Number(found.chainCount);
+  const events = Number(found.eventCount);
   // A trail that was removed as a whole must not pass.
   if (chains === 0 && problemCount === 0)
     throw new CliError("The volume has no audit trail: see the setting `audit` of its replicas.", EXIT.notFound);
-  const [startTime, removedTime] = [timeText(found.startTime), timeText(found.removedTime)];
+  const startTime = timeText(found.startTime);
+  const removedTime = timeText(found.removedTime);
   const intact = problemCount === 0;
   await output.result(
     { intact, problems, problemCount, chains, events, startTime, removedTime, anchor: found.anchor || null },

@@ -49,7 +49,8 @@ export async function ls(context: CommandContext, typed: string, options: LsOpti
     if (file.type !== FileType.DIRECTORY) return output.item(entryDocument(file), line(file, path));
   }
   const leftOut: LeftOutEntry[] = [];
-  let [leftOutCount, reporting] = [0, Promise.resolve()];
+  let leftOutCount = 0;
+  let reporting = Promise.resolve();
   const unknown = new Reasons("safefile: ", "paths", ": left out");
   // These lines go to stderr, because scripts read the names from stdout.
   const report = async (): Promise<void> => {

@@ -2,7 +2,7 @@ import type { SafefileClient } from "@safefile/client";
 import { spelled } from "#services/model/spelling.js";
 import { CliError, EXIT } from "./failure.js";
 import type { Output } from "./output.js";
-import type { ProgressWish } from "./progress.js";
+import type { ProgressOptions } from "./progress.js";
 
 /** What every command receives. */
 export interface CommandContext {
@@ -12,7 +12,7 @@ export interface CommandContext {
   /** From --volume, for requests that a command builds itself. */
   readonly volume?: string;
   readonly output: Output;
-  readonly progress: ProgressWish;
+  readonly progress: ProgressOptions;
   /** From --timeout. The client has it as its default deadline. */
   readonly timeoutMs?: number;
   /** Aborted by Ctrl-C. */

@@ -71,9 +71,9 @@ class Editing {
     const failure = failureOf(error, this.context.address);
     // The condition makes this safe after an unknown outcome, too.
     const again = { advice: `Write it with ${this.#put(this.base)}.` };
-    const told = isConflict ? await this.#conflict().catch(() => again) : again;
+    const reported = isConflict ? await this.#conflict().catch(() => again) : again;
     const details = [...(failure.details ?? []), `Your version is kept in ${yours}.`];
-    const kept = { ...failure, details, ...told, keptFile: this.#fileOf("yours") };
+    const kept = { ...failure, details, ...reported, keptFile: this.#fileOf("yours") };
     return new CliError(kept.message, kept.exitCode, { cause: error, failure: kept });
   }
 

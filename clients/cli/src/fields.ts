@@ -9,9 +9,9 @@ export class Fields {
 
   constructor(
     value: unknown,
-    readonly place: string,
+    readonly location: string,
   ) {
-    if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong(place, "must be an object");
+    if (typeof value !== "object" || value === null || Array.isArray(value)) throw wrong(location, "must be an object");
     this.#values = new Map(Object.entries(value));
   }
 
@@ -26,7 +26,7 @@ export class Fields {
   /** A string that would mean nothing if it were empty, such as a condition. */
   filledIf(name: string): string | undefined {
     const text = this.textIf(name);
-    if (text === "") throw wrong(`${this.place}.${name}`, "is empty: give it a value, or leave it out");
+    if (text === "") throw wrong(`${this.location}.${name}`, "is empty: give it a value, or leave it out");
     return text;
   }
 
@@ -68,27 +68,27 @@ export class Fields {
 
   fieldsIf(name: string): Fields | undefined {
     const value = this.objectIf(name);
-    return value === undefined ? undefined : new Fields(value, `${this.place}.${name}`);
+    return value === undefined ? undefined : new Fields(value, `${this.location}.${name}`);
   }
 
   /** Refuses fields that were not read: a misspelled condition must not be ignored. */
   end(): void {
     const [name] = this.#values.keys();
-    if (name !== undefined) throw wrong(`${this.place}.${name}`, "is not known here");
+    if (name !== undefined) throw wrong(`${this.location}.${name}`, "is not known here");
   }
 
   #take(name: string, isRight: (value: unknown) => boolean, problem: string): unknown {
     const value = this.#values.get(name);
     this.#values.delete(name);
-    if (value !== undefined && !isRight(value)) throw wrong(`${this.place}.${name}`, problem);
+    if (value !== undefined && !isRight(value)) throw wrong(`${this.location}.${name}`, problem);
     return value;
   }
 
   #missing(name: string): never {
-    throw wrong(`${this.place}.${name}`, "is missing");
+    throw wrong(`${this.location}.${name}`, "is missing");
   }
 }
 
-export function wrong(place: string, problem: string): CliError {
-  return new CliError(`${place} ${problem}`, EXIT.usage);
+export function wrong(location: string, problem: string): CliError {
+  return new CliError(`${location} ${problem}`, EXIT.usage);
 }

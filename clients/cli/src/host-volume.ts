@@ -8,7 +8,7 @@ import { onDisk } from "./names.js";
 import { msOf } from "./shown.js";
 
 /** A path of this host, as a place in a volume. */
-export interface HostPlace {
+export interface HostLocation {
   /** The volume's directory, without links. */
   readonly root: string;
   /** The beginning of the host's path, which leads into the volume. */
@@ -40,8 +40,8 @@ function realPathOf(path: string): string | undefined {
 const waysTo = (path: string): string[] => (path === "/" ? [path] : [...waysTo(posix.dirname(path)), path]);
 
 /** The volumes on the way to an absolute path, the innermost first. Links count only up to a volume: in it, a path names the link. */
-export function placesOf(absolute: string): HostPlace[] {
-  const places: HostPlace[] = [];
+export function locationsOf(absolute: string): HostLocation[] {
+  const locations: HostLocation[] = [];
   const seen = new Set<string>();
   for (const entrance of waysTo(absolute)) {
     const real = realPathOf(entrance);
@@ -53,24 +53,24 @@ export function placesOf(absolute: string): HostPlace[] {
       const inside = posix.relative(root, posix.join(real, absolute.slice(entrance.length)));
       // macOS finds a file by any normal form.
       const path = spelled(process.platform === "darwin" ? inside.normalize("NFC") : inside);
-      places.unshift({ root, entrance, path, store });
+      locations.unshift({ root, entrance, path, store });
     }
   }
-  return places;
+  return locations;
 }
 
 /** Holds the host's volumes against the replica's. It asks each question once, however many paths a command has. */
 export class ServedVolume {
-  private told: Promise<GetVersionResponse | undefined> | undefined;
+  private reported: Promise<GetVersionResponse | undefined> | undefined;
   private readonly known = new Map<string, Promise<boolean>>();
 
   constructor(private readonly context: CommandContext) {}
 
   /** The place that lies in this volume. "unknown" if the replica is too old to tell. */
-  async among(places: readonly HostPlace[]): Promise<HostPlace | "unknown" | undefined> {
+  async among(locations: readonly HostLocation[]): Promise<HostLocation | "unknown" | undefined> {
     const { storeInode, storeCreateTime } = (await this.version()) ?? {};
     if (!storeInode) return "unknown";
-    return places.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
+    return locations.find(({ store: { ino, birthtimeMs, birthtimeNs, ctimeNs } }) => {
       // Two new file systems may give the same inode numbers. Without a time of birth, Node gives none or the change time.
       const hasBirths = storeCreateTime && birthtimeNs > 0n && birthtimeNs !== ctimeNs;
       return BigInt.asUintN(64, ino) === storeInode && (!hasBirths || Number(birthtimeMs) === msOf(storeCreateTime));
@@ -85,10 +85,10 @@ export class ServedVolume {
 
   private async lookFor(path: string): Promise<boolean> {
     const { client, signal } = this.context;
-    const told = await this.version();
+    const reported = await this.version();
     // A refused call would stand in the audit trail.
     const isNear = (tree: string) => tree === "" || `${path}/`.startsWith(`${tree}/`) || tree.startsWith(`${path}/`);
-    if (told?.storeInode && !told.readablePaths.some(isNear)) return false;
+    if (reported?.storeInode && !reported.readablePaths.some(isNear)) return false;
     const answers = (call: Promise<unknown>): Promise<boolean> =>
       call.then(Boolean, (error: unknown) => {
         if (error instanceof SafefileError && NO.some((each) => each === error.reason || each === error.status))
@@ -102,11 +102,11 @@ export class ServedVolume {
 
   private version(): Promise<GetVersionResponse | undefined> {
     const { client, signal } = this.context;
-    this.told ??= client.call(AdminService.method.getVersion, {}, { signal }).catch((error: unknown) => {
+    this.reported ??= client.call(AdminService.method.getVersion, {}, { signal }).catch((error: unknown) => {
       if (error instanceof SafefileError && error.status === "UNIMPLEMENTED") return undefined;
       throw error;
     });
-    return this.told;
+    return this.reported;
   }
 }
 

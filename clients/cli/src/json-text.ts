@@ -1,7 +1,7 @@
 import type { ParseError } from "jsonc-parser";
 import { CliError, EXIT } from "./failure.js";
 import { jsonc } from "./late-packages.js";
-import { placeIn } from "./text.js";
+import { positionIn } from "./text.js";
 
 /** Texts for the errors of jsonc-parser, indexed by its ParseErrorCode. */
 const MISTAKES: readonly string[] = [
@@ -38,7 +38,7 @@ export function parseJson(text: string, name: string): unknown {
     jsonc().parse(text, mistakes, { disallowComments: true });
     const [first] = mistakes;
     if (first === undefined) throw new CliError(`${name} is not JSON: ${(error as Error).message}`, EXIT.usage);
-    const { line, column } = placeIn(text, first.offset);
+    const { line, column } = positionIn(text, first.offset);
     const problem = text.trim() === "" ? "it is empty" : (MISTAKES[first.error] ?? "this is not understood");
     throw new CliError(`${name} is not JSON: line ${line}, column ${column}: ${problem}`, EXIT.usage);
   }
@@ -54,7 +54,7 @@ function refuseRepeated(text: string, name: string): void {
     onObjectEnd: () => void open.pop(),
     onObjectProperty: (member, offset) => {
       if (open.at(-1)!.has(member)) {
-        const { line, column } = placeIn(text, offset);
+        const { line, column } = positionIn(text, offset);
         throw new CliError(
           `${name}: line ${line}, column ${column}: ${JSON.stringify(member)} is there twice`,
           EXIT.usage,

@@ -41,14 +41,14 @@ export interface LocksFlags {
 export async function lock(context: CommandContext, typed: readonly string[], flags: LockFlags): Promise<number> {
   const { client, output, signal } = context;
   const { tree: subtree = false, shared = false, run } = flags;
-  const wishes: LockWish[] = [];
-  for (const each of typed) wishes.push({ path: await literalPath(context, each), subtree, shared });
+  const specs: LockWish[] = [];
+  for (const each of typed) specs.push({ path: await literalPath(context, each), subtree, shared });
   const { requestId = randomUUID() } = flags;
   const outer = lockScopeOf(process.env, context.address) ?? { session: requestId, lockIds: [] };
   const options = { ...lockOptions(flags, signal), requestId, session: outer.session };
   if (run !== undefined)
-    return await client.locks.withLock(wishes, (held) => runUnder(held, outer, run, context), options);
-  const got = await client.locks.acquire(wishes, options);
+    return await client.locks.withLock(specs, (held) => runUnder(held, outer, run, context), options);
+  const got = await client.locks.acquire(specs, options);
   await output.result(lockDocument(got), got.lockId);
   if (output.isLost) {
     await client.locks.release(got.lockId);

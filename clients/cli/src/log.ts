@@ -20,7 +20,8 @@ export async function log(
 ): Promise<void> {
   const { limit = Number.POSITIVE_INFINITY, follow = !output.json } = options;
   const path = filePath(typed);
-  let [shown, isShort] = [0, false];
+  let shown = 0;
+  let isShort = false;
   const onNotFollowed = (): void => {
     isShort = true;
   };

@@ -75,7 +75,8 @@ export async function verifyMirror(context: CommandContext, flags: { all?: boole
       if (event.case === "summary") summary = event.value;
       if (event.case === "progress") {
         progress ??= new Progress(output, "verify", context.progress);
-        const [bytesDone, bytesTotal] = [Number(event.value.bytes), Number(event.value.bytesTotal)];
+        const bytesDone = Number(event.value.bytes);
+        const bytesTotal = Number(event.value.bytesTotal);
         await progress.update({ bytesDone, bytesTotal, filesDone: 0, filesTotal: 0 });
       }
       if (event.case === "finding") {
@@ -91,8 +92,11 @@ export async function verifyMirror(context: CommandContext, flags: { all?: boole
     progress?.stop();
   }
   if (!summary) throw new CliError("The verification ended before it had read everything.");
-  const [states, files, bytes] = [Number(summary.states), Number(summary.files), Number(summary.bytes)];
-  const [repaired, damaged] = [Number(summary.repaired), Number(summary.damaged)];
+  const states = Number(summary.states);
+  const files = Number(summary.files);
+  const bytes = Number(summary.bytes);
+  const repaired = Number(summary.repaired);
+  const damaged = Number(summary.damaged);
   const found = repaired + damaged > 0 ? `${repaired} repaired, ${damaged} damaged` : "no damage";
   await output.item(
     { event: "summary", states, files, bytes, repaired, damaged },
@@ -116,7 +120,8 @@ export async function pruneMirror(context: CommandContext, flags: { yes?: boolea
     if (!(await agrees(context))) throw new CliError("Nothing was removed.");
   }
   const answer = await client.pruneMirror({ deadlineMs: timeoutMs, signal });
-  const [statesRemoved, filesRemoved] = [Number(answer.statesRemoved), Number(answer.filesRemoved)];
+  const statesRemoved = Number(answer.statesRemoved);
+  const filesRemoved = Number(answer.filesRemoved);
   const bytesRemoved = Number(answer.bytesRemoved);
   await output.result(
     { statesRemoved, filesRemoved, bytesRemoved },

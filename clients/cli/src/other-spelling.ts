@@ -6,16 +6,16 @@ import { CliError, failureOf } from "./failure.js";
 import { shellWord } from "./names.js";
 
 /** The looks must not hold up the error for long. */
-const LOOK_MS_MAX = 2_000;
-const LOOKS_MAX = 4;
+const PROBE_MS_MAX = 2_000;
+const READS_MAX = 4;
 
 /** For a path that was not found: the same error with the spelling of one that looks the same. Undefined if there is none. */
 export async function withOtherSpelling(error: unknown, context: CommandContext): Promise<CliError | undefined> {
   if (!(error instanceof SafefileError) || !["PATH_NOT_FOUND", "BACKUP_VERSION"].includes(error.reason ?? ""))
     return undefined;
   const { client } = context;
-  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(LOOK_MS_MAX)]);
-  for (const path of decomposed(error.metadata.path ?? "").slice(0, LOOKS_MAX)) {
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(PROBE_MS_MAX)]);
+  for (const path of decomposed(error.metadata.path ?? "").slice(0, READS_MAX)) {
     const hasRevisions = async () => !(await client.revisions(path, { pageSize: 1, signal }).next()).done;
     const isKnown = await client.stat(path, { signal }).then(Boolean, () => hasRevisions().catch(() => false));
     if (!isKnown) continue;

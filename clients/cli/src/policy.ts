@@ -36,7 +36,7 @@ export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, 
   const policies = await read(file, volume);
   const lines: [who: string, where: string, what: string][] = [];
   for (const { name, caller } of callersOf(policies, flags))
-    for (const where of placesOf(policies, flags)) {
+    for (const where of locationsOf(policies, flags)) {
       const decide = where.isBelow ? "decideBelow" : "decide";
       const actions = ACTIONS.filter((action) => action !== "administer" || (where.path === "" && !where.isBelow));
       const decided = actions.map((action) => [action, policies[decide](caller, action, where.path)] as const);
@@ -90,7 +90,7 @@ function callersOf(policies: Policies, { identity, group = [] }: PolicyFlags): W
 const nameOf = (identity: string, groups: readonly string[]): string =>
   [identity === ANYBODY ? "anybody" : identity || ANONYMOUS, ...groups.map((group) => `in ${group}`)].join(" ");
 
-function placesOf(policies: Policies, { path }: PolicyFlags): Where[] {
+function locationsOf(policies: Policies, { path }: PolicyFlags): Where[] {
   if (path !== undefined) return [{ path: volumePath(path), isBelow: false }];
   return ["", ...policies.paths].flatMap((each) => [
     { path: each, isBelow: false },

@@ -75,10 +75,10 @@ export class ProcessGroup {
   /** Waits until the shell and all other members have ended. Returns the exit code of the shell. */
   async ended(): Promise<number> {
     // Descent can only be seen while the parents live.
-    const poll = this.#shared === undefined ? undefined : setInterval(() => this.#look(), POLL_MS);
+    const poll = this.#shared === undefined ? undefined : setInterval(() => this.#poll(), POLL_MS);
     await this.#exited.finally(() => clearInterval(poll));
     // One look misses a process whose parent starts it and ends meanwhile.
-    for (let waitMs = END_POLL_MS; this.#look() || this.#look(); waitMs = Math.min(POLL_MS, waitMs * 2))
+    for (let waitMs = END_POLL_MS; this.#poll() || this.#poll(); waitMs = Math.min(POLL_MS, waitMs * 2))
       await sleep(waitMs);
     this.#watchdog.stdin.end("\n");
     const { exitCode, signalCode } = this.#shell;
@@ -87,7 +87,7 @@ export class ProcessGroup {
 
   /** Sends a signal to all members. A stopped one is continued, so that it acts on it. */
   signal(name: NodeJS.Signals): void {
-    if (this.#shared !== undefined) this.#look();
+    if (this.#shared !== undefined) this.#poll();
     for (const target of this.#targets)
       try {
         process.kill(target, name);
@@ -104,7 +104,7 @@ export class ProcessGroup {
   }
 
   /** Finds the present members, and says whether there are any. */
-  #look(): boolean {
+  #poll(): boolean {
     const { pids, all } = processesOf((pid) => !this.#strangers.has(pid));
     const members = new Set<number>();
     const isMember = ({ pid, parent, group }: Process): boolean => {
@@ -125,9 +125,9 @@ export class ProcessGroup {
     return members.size > 0;
   }
 
-  #keep(members: Set<number>, onTold?: () => void): void {
+  #keep(members: Set<number>, onReported?: () => void): void {
     this.#members = members;
-    this.#watchdog.stdin.write(`${this.#targets.join(" ")}\n`, onTold);
+    this.#watchdog.stdin.write(`${this.#targets.join(" ")}\n`, onReported);
   }
 
   #hasMark(pid: number): boolean {

@@ -5,7 +5,7 @@ import type { Output } from "./output.js";
 import { sizeText } from "./shown.js";
 
 /** Undefined means: show a bar when stderr is a terminal. */
-export type ProgressWish = boolean | undefined;
+export type ProgressOptions = boolean | undefined;
 
 export interface Counts {
   readonly filesTotal: number;
@@ -46,10 +46,10 @@ export class Progress {
   constructor(
     private readonly output: Output,
     private readonly label: string,
-    private readonly wish: ProgressWish,
+    private readonly options: ProgressOptions,
   ) {
     const { stderr } = output.streams;
-    if (output.json || !(wish ?? stderr.isTTY === true)) return;
+    if (output.json || !(options ?? stderr.isTTY === true)) return;
     this.#bar = new (cliProgress().SingleBar)({
       format: BAR,
       stream: stderr,
@@ -57,7 +57,7 @@ export class Progress {
       barsize: 24,
       hideCursor: true,
       // With --progress the bar also goes into a file or a pipe, as one line a second.
-      noTTYOutput: wish === true,
+      noTTYOutput: options === true,
       notTTYSchedule: 1_000,
     });
     this.#bar.start(1, 0, this.#payload());
@@ -66,7 +66,7 @@ export class Progress {
   async update(counts: Counts): Promise<void> {
     this.#counts = counts;
     if (this.#bar !== undefined) this.#draw();
-    else if (this.output.json && this.wish === true) await this.#line();
+    else if (this.output.json && this.options === true) await this.#line();
   }
 
   /** Ends the updates and leaves the bar on the screen. */
@@ -105,12 +105,12 @@ export class Progress {
 
 /** Passes chunks on, and shows how many bytes have passed. `sizeBytes` is 0 when it is not known. */
 export async function* counted(
-  { output, progress: wish }: { readonly output: Output; readonly progress: ProgressWish },
+  { output, progress: options }: { readonly output: Output; readonly progress: ProgressOptions },
   label: string,
   chunks: AsyncIterable<Uint8Array>,
   sizeBytes: number,
 ): AsyncGenerator<Uint8Array> {
-  const progress = new Progress(output, label, wish);
+  const progress = new Progress(output, label, options);
   let bytesDone = 0;
   try {
     for await (const data of chunks) {

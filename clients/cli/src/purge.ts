@@ -66,7 +66,8 @@ async function show(context: CommandContext, answer: PurgeRevisionsResponse, dry
       `${name.startsWith("/") ? "" : ".safefile/"}${name} may hold the content, and a purge does not reach it`,
     );
   const { complete, truncated, warnings } = answer;
-  const [revisionsRemoved, bytesRemoved] = [Number(answer.revisionsRemoved), Number(answer.bytesRemoved)];
+  const revisionsRemoved = Number(answer.revisionsRemoved);
+  const bytesRemoved = Number(answer.bytesRemoved);
   const mirrorLeaveTime = timeText(answer.mirrorLeaveTime);
   const counts = { revisionsRemoved, bytesRemoved, pathsForgotten: Number(answer.pathsForgotten) };
   await output.item(

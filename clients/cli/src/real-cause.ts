@@ -14,7 +14,7 @@ import { withOtherSpelling } from "./other-spelling.js";
 import type { Output } from "./output.js";
 
 /** The look must not hold up the error for long. */
-const LOOK_MS_MAX = 2_000;
+const PROBE_MS_MAX = 2_000;
 
 type Advice = (output: Output, path: string, isTarget: boolean) => string;
 
@@ -58,10 +58,10 @@ export async function withRealCause(error: unknown, context: CommandContext, com
   if (other) return other;
   // Under an unknown outcome nothing may say that nothing was changed.
   if (!(error instanceof SafefileError) || error.outcome === "UNKNOWN" || error.outcome === "COMMITTED") return error;
-  const looking = { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(LOOK_MS_MAX)]) };
+  const probing = { ...context, signal: AbortSignal.any([context.signal, AbortSignal.timeout(PROBE_MS_MAX)]) };
   const isAboutOne = Object.hasOwn(FOR_DIRECTORY, command.name()) && !command.opts().recursive;
-  const look = hasMetLink(error) ? linkCauseOf : isAboutOne && causeOf;
-  const cause = look ? await look(error, looking, command).catch(() => undefined) : undefined;
+  const probe = hasMetLink(error) ? linkCauseOf : isAboutOne && causeOf;
+  const cause = probe ? await probe(error, probing, command).catch(() => undefined) : undefined;
   const message = cause ? `${cause.sentence} Nothing was changed.` : inCommandWords(error, command);
   if (message === undefined) return error;
   const failure = { ...failureOf(error, context.address), message, ...(cause && { advice: cause.advice }) };

@@ -2,7 +2,7 @@ import { type RestoreItem, type RestoreProgress, RestoreState, restoreError, Saf
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { type Counts, Progress } from "./progress.js";
-import { showDropped } from "./restore-room.js";
+import { showDropped } from "./restore-space.js";
 import { msOf } from "./shown.js";
 
 /** Shows the progress of a job until it ends, and returns the last one. */

@@ -12,7 +12,7 @@ import { asOfFrom, type PointFlags } from "./commands/point.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import { Reasons } from "./reasons.js";
-import { confirmDrops, proposeMakeRoom, roomLines } from "./restore-room.js";
+import { confirmDrops, proposeMakeRoom, spaceLines } from "./restore-space.js";
 import { checkComplete, checkFinished, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
 import { treeExcludes, withoutRepeats } from "./tree-excludes.js";
@@ -145,7 +145,8 @@ export async function watchRestore(
 ): Promise<void> {
   const { output } = context;
   const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "" } = flags;
-  const [notes, failures] = [new Reasons(), new Reasons()];
+  const notes = new Reasons();
+  const failures = new Reasons();
   let named = 0n;
   const notableOnly = !dryRun && !output.json;
   const last = await followJob(
@@ -167,7 +168,7 @@ export async function watchRestore(
   if (last.filesFailed + last.filesLeft > named && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   for (const line of remarksOn(last, dryRun)) output.note(`safefile: ${line}`);
-  for (const line of roomLines(last, dryRun)) output.note(line);
+  for (const line of spaceLines(last, dryRun)) output.note(line);
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
   if (hasChanges && !dryRun && last.contentsDropped === 0n)
     output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
@@ -213,7 +214,8 @@ export function remarksOn(
   const remarks = pointNote ? [pointNote] : [];
   if (filesExtra > 0n) {
     const names = [...extraPaths.map((path) => shownName(path)), ...(filesExtra > extraPaths.length ? ["…"] : [])];
-    const [files, them] = [count(Number(filesExtra), "newer file"), filesExtra === 1n ? "it" : "them"];
+    const files = count(Number(filesExtra), "newer file");
+    const them = filesExtra === 1n ? "it" : "them";
     const stay = dryRun ? "would stay" : filesExtra === 1n ? "stays" : "stay";
     remarks.push(`${files} ${stay}, which did not exist then (${names.join(", ")}); --delete-extra deletes ${them}.`);
   }

@@ -71,8 +71,10 @@ export async function prune(
   for (const warning of answer.warnings) output.doubt(path, warning);
   const done = dryRun ? "would remove" : "removed";
   await showRemoved(context, done, answer.removed);
-  const [revisionsSeen, revisionsRemoved] = [Number(answer.revisionsSeen), Number(answer.revisionsRemoved)];
-  const [bytesRemoved, bytesFreed] = [Number(answer.bytesRemoved), Number(answer.bytesFreed)];
+  const revisionsSeen = Number(answer.revisionsSeen);
+  const revisionsRemoved = Number(answer.revisionsRemoved);
+  const bytesRemoved = Number(answer.bytesRemoved);
+  const bytesFreed = Number(answer.bytesFreed);
   const freed = dryRun ? "" : `; ${sizeText(bytesFreed)} freed on the volume`;
   await output.item(
     {
@@ -103,7 +105,8 @@ export async function prune(
 
 export async function showRemoved({ output }: CommandContext, done: string, ranges: readonly RevisionRange[]) {
   for (const { path, firstRevision, lastRevision, sizeBytes, forgotten } of ranges) {
-    const [first, last] = [Number(firstRevision), Number(lastRevision)];
+    const first = Number(firstRevision);
+    const last = Number(lastRevision);
     const range = { path, firstRevision: first, lastRevision: last, sizeBytes: Number(sizeBytes) };
     await output.item(
       { event: "removed", ...range, ...(forgotten && { forgotten }) },

@@ -23,7 +23,8 @@ export function ruleOf(line: string): { includes: boolean; pattern: string } {
 /** Patterns that together match what `pattern` matches in rsync. Undefined if that takes too many. */
 export function translated(pattern: string): string[] | undefined {
   if (pattern.endsWith("/***")) {
-    const [directory, below] = [translated(pattern.slice(0, -3)), translated(pattern.slice(0, -1))];
+    const directory = translated(pattern.slice(0, -3));
+    const below = translated(pattern.slice(0, -1));
     return directory && below && [...directory, ...below];
   }
   // A backslash escapes only in a pattern with wildcards.

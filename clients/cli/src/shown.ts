@@ -160,7 +160,7 @@ export function progressDocument(progress: RestoreProgress) {
     ...(progress.timesNotKept > 0n && { timesNotKept: Number(progress.timesNotKept) }),
     ...(progress.filesExtra > 0n && { filesExtra: Number(progress.filesExtra), extraPaths: progress.extraPaths }),
     ...(progress.pointNote && { pointNote: progress.pointNote }),
-    ...restoreRoomDocument(progress),
+    ...restoreSpaceDocument(progress),
     ...caveatsDocument(progress),
     bytesTotal: Number(progress.bytesTotal),
     bytesDone: Number(progress.bytesDone),
@@ -169,7 +169,7 @@ export function progressDocument(progress: RestoreProgress) {
   };
 }
 
-const restoreRoomDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
+const restoreSpaceDocument = ({ room, contentsDropped, bytesDropped }: RestoreProgress) => ({
   ...(room && {
     room: {
       neededBytes: Number(room.neededBytes),

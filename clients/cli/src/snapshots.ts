@@ -50,7 +50,8 @@ export async function createSnapshot(context: CommandContext, typed: string, nam
       .finally(() => bar?.stop())
       .catch(notingAlarms(context, volumePath(typed)));
   noteStored(context, snapshot.exclude, exclude);
-  const [entriesSeen, entriesRecorded] = [Number(progress?.entriesSeen ?? 0), Number(progress?.entriesRecorded ?? 0)];
+  const entriesSeen = Number(progress?.entriesSeen ?? 0);
+  const entriesRecorded = Number(progress?.entriesRecorded ?? 0);
   const bytesRecorded = Number(progress?.bytesRecorded ?? 0);
   const expiry = snapshot.expireTime ? `, until ${timeText(snapshot.expireTime)}` : "";
   const captured = `: ${entriesSeen} seen, ${entriesRecorded} captured (${sizeText(bytesRecorded)})`;

@@ -6,10 +6,10 @@ import { Fields, wrong } from "./fields.js";
 import { parseWhen } from "./when.js";
 
 /** Reads the edits of a patch: `[{"offset": 0, "length": 3, "text": "new"}]`. Binary data is in "base64". */
-export function readEdits(document: unknown, place: string): Edit[] {
-  if (!Array.isArray(document)) throw wrong(place, "must be a list of edits");
+export function readEdits(document: unknown, location: string): Edit[] {
+  if (!Array.isArray(document)) throw wrong(location, "must be a list of edits");
   return document.map((value, at) => {
-    const fields = new Fields(value, `${place}[${at}]`);
+    const fields = new Fields(value, `${location}[${at}]`);
     const data = bytesIf(fields);
     const edit = { offset: fields.whole("offset"), length: fields.wholeIf("length") ?? 0, ...(data && { data }) };
     fields.end();
@@ -38,7 +38,7 @@ async function actionOf(action: string, fields: Fields, dir: string, now: Date) 
     case "append":
       return { action, data: await contentOf(fields, dir) } as const;
     case "patch":
-      return { action, edits: readEdits(fields.list("edits"), `${fields.place}.edits`) } as const;
+      return { action, edits: readEdits(fields.list("edits"), `${fields.location}.edits`) } as const;
     case "remove":
     case "check":
       return { action } as const;
@@ -53,7 +53,7 @@ async function actionOf(action: string, fields: Fields, dir: string, now: Date) 
     case "attributes":
       return { action, ...attributesOf(fields, now) } as const;
     default:
-      throw wrong(`${fields.place}.action`, `"${action}" is not one of the actions`);
+      throw wrong(`${fields.location}.action`, `"${action}" is not one of the actions`);
   }
 }
 
@@ -63,7 +63,7 @@ function targetOf(fields: Fields): { target: string } & TargetOptions {
   const targetPrecondition = expected && conditionOf(expected);
   expected?.end();
   if (expected && Object.keys(targetPrecondition ?? {}).length === 0)
-    throw wrong(expected.place, 'is empty: give it "etag" or "ifRevision", or leave it out');
+    throw wrong(expected.location, 'is empty: give it "etag" or "ifRevision", or leave it out');
   return { target: pathOf(fields, "target"), overwrite, ...(targetPrecondition && { targetPrecondition }) };
 }
 
@@ -76,14 +76,14 @@ function conditionOf(fields: Fields): Condition {
 function attributesOf(fields: Fields, now: Date): Attributes {
   const time = fields.textIf("modifiedTime");
   const removeXattrs = fields.listIf("removeXattrs")?.map((name) => {
-    if (typeof name !== "string") throw wrong(`${fields.place}.removeXattrs`, "must be names");
+    if (typeof name !== "string") throw wrong(`${fields.location}.removeXattrs`, "must be names");
     return name;
   });
   const set = Object.entries(fields.objectIf("setXattrs") ?? {}).map(([name, value]): [string, Uint8Array] => {
     if (typeof value === "string") return [name, Buffer.from(value)];
-    const inner = new Fields(value, `${fields.place}.setXattrs.${name}`);
+    const inner = new Fields(value, `${fields.location}.setXattrs.${name}`);
     const bytes = bytesIf(inner);
-    if (bytes === undefined) throw wrong(inner.place, 'needs "base64"');
+    if (bytes === undefined) throw wrong(inner.location, 'needs "base64"');
     inner.end();
     return [name, bytes];
   });
@@ -99,7 +99,7 @@ function timeOf(text: string, fields: Fields, now: Date): Date {
   try {
     return parseWhen(text, now);
   } catch (error) {
-    throw wrong(`${fields.place}.modifiedTime`, `is no time. ${(error as Error).message}`);
+    throw wrong(`${fields.location}.modifiedTime`, `is no time. ${(error as Error).message}`);
   }
 }
 
@@ -117,7 +117,7 @@ async function contentOf(fields: Fields, dir: string): Promise<Uint8Array> {
   const file = fields.filledIf("file");
   const bytes = bytesIf(fields);
   if ((file === undefined) === (bytes === undefined)) {
-    throw wrong(fields.place, 'needs its content as one of "text", "base64" and "file"');
+    throw wrong(fields.location, 'needs its content as one of "text", "base64" and "file"');
   }
   return bytes ?? readFile(path.resolve(dir, file!));
 }
@@ -125,10 +125,10 @@ async function contentOf(fields: Fields, dir: string): Promise<Uint8Array> {
 function bytesIf(fields: Fields): Uint8Array | undefined {
   const text = fields.textIf("text");
   const base64 = fields.textIf("base64");
-  if (text !== undefined && base64 !== undefined) throw wrong(fields.place, 'has both "text" and "base64"');
+  if (text !== undefined && base64 !== undefined) throw wrong(fields.location, 'has both "text" and "base64"');
   if (text !== undefined) return Buffer.from(text);
   if (base64 === undefined) return undefined;
   const bytes = Buffer.from(base64, "base64");
-  if (bytes.toString("base64") !== base64) throw wrong(`${fields.place}.base64`, "is not base64");
+  if (bytes.toString("base64") !== base64) throw wrong(`${fields.location}.base64`, "is not base64");
   return bytes;
 }

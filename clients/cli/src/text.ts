@@ -10,13 +10,13 @@ export function textOf(bytes: Buffer, name: string): string {
   }
 }
 
-export interface Place {
+export interface Position {
   readonly line: number;
   readonly column: number;
 }
 
 /** Line and column, counted from 1 as editors do. */
-export function placeIn(text: string, offset: number): Place {
+export function positionIn(text: string, offset: number): Position {
   const before = text.slice(0, offset);
   const lines = before.split(/\r\n|\r|\n/);
   return { line: lines.length, column: [...lines.at(-1)!].length + 1 };

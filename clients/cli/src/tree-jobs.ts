@@ -141,7 +141,8 @@ function resultOf(output: Output, job: TreeJob): string {
 
 /** The deepest tree that has both paths. An undo by label reads the history of its whole tree. */
 function treeAround(one: string, other: string): string {
-  const [names, others] = [one.split("/"), other.split("/")];
+  const names = one.split("/");
+  const others = other.split("/");
   const shared = names.findIndex((name, at) => name !== others[at]);
   return shared < 0 ? one : names.slice(0, shared).join("/");
 }

@@ -3,12 +3,12 @@ import { mkdir, mkdtemp, realpath, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import type { CommandContext } from "./command-context.js";
-import { type HostPlace, ServedVolume } from "./host-volume.js";
+import { type HostLocation, ServedVolume } from "./host-volume.js";
 import { absoluteMeant } from "./typed-paths.js";
 
 /** The volume as a caller sees it that may read nothing. */
 class Unreadable extends ServedVolume {
-  override among = async (places: readonly HostPlace[]) => places[0];
+  override among = async (locations: readonly HostLocation[]) => locations[0];
   override hasOrHad = async () => false;
 }
 

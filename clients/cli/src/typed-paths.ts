@@ -9,7 +9,7 @@ import type { Command, OptionValues } from "commander";
 import { unspelled } from "#services/model/spelling.js";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
-import { type HostPlace, hostEntry, placesOf, ServedVolume } from "./host-volume.js";
+import { type HostLocation, hostEntry, locationsOf, ServedVolume } from "./host-volume.js";
 import { shellWord, shownName } from "./names.js";
 import { agrees } from "./question.js";
 
@@ -104,29 +104,30 @@ export class TypedPaths {
     const isOfHost = /^(\/|\.\.(\/|$))/.test(typed);
     const directory = typed.startsWith("/") ? "/" : this.workingDirectory();
     if (directory === undefined || typed === "/") return typed;
-    const places = placesOf(posix.resolve(directory, unspelled(typed)));
-    const [place] = places;
-    if (place && isOfHost) return await hostPathMeant(this.context, this.volume, typed, places);
+    const locations = locationsOf(posix.resolve(directory, unspelled(typed)));
+    const [location] = locations;
+    if (location && isOfHost) return await hostPathMeant(this.context, this.volume, typed, locations);
     if (Object.hasOwn(CHANGES, this.command.name()) || STORES.includes(this.command.name()))
       warnOfHostPath(this.context, typed);
     if (isOfHost) this.hint ??= `${FROM_ROOT}, and on this host ${shownName(typed)} lies in no volume.`;
-    if (!place || place.root === directory || typed.split("/").includes("..")) return typed;
-    if (await this.leadsOnlyInto(place, typed, directory)) return inVolume(place.path, typed);
-    await this.checkRelative(typed, directory, places);
+    if (!location || location.root === directory || typed.split("/").includes("..")) return typed;
+    if (await this.leadsOnlyInto(location, typed, directory)) return inVolume(location.path, typed);
+    await this.checkRelative(typed, directory, locations);
     return typed;
   }
 
   /** Whether a path such as `data/a`, typed beside the volume `data`, names a file that way, and none from the root. */
-  private async leadsOnlyInto(place: HostPlace, typed: string, directory: string): Promise<boolean> {
+  private async leadsOnlyInto(location: HostLocation, typed: string, directory: string): Promise<boolean> {
     const { volume } = this;
-    if (`${directory}/`.startsWith(`${place.entrance}/`) || (place.path === "" && this.changes)) return false;
+    if (`${directory}/`.startsWith(`${location.entrance}/`) || (location.path === "" && this.changes)) return false;
     const [first = ""] = volumePath(typed).split("/");
-    if ((await volume.among([place])) !== place || (await volume.hasOrHad(first))) return false;
-    return place.path === "" || (await volume.hasOrHad(place.path));
+    if ((await volume.among([location])) !== location || (await volume.hasOrHad(first))) return false;
+    return location.path === "" || (await volume.hasOrHad(location.path));
   }
 
   private get changes(): boolean {
-    const [name, flags] = [this.command.name(), this.command.opts()];
+    const name = this.command.name();
+    const flags = this.command.opts();
     return !flags.dryRun && Object.hasOwn(CHANGES, name) && Boolean(CHANGES[name]!(flags));
   }
 
@@ -138,11 +139,11 @@ export class TypedPaths {
     }
   }
 
-  private async checkRelative(typed: string, directory: string, places: readonly HostPlace[]): Promise<void> {
+  private async checkRelative(typed: string, directory: string, locations: readonly HostLocation[]): Promise<void> {
     const { context, command, changes } = this;
     const { output } = context;
     const path = volumePath(typed);
-    const { root, path: here } = places[0]!;
+    const { root, path: here } = locations[0]!;
     const other = shellWord(here || "/");
     const hint = `${FROM_ROOT}. For ${shownName(typed)} as seen from here, write ${other}`;
     const [first = ""] = typed.split("/");
@@ -152,9 +153,9 @@ export class TypedPaths {
       this.hint ??= hint;
       return;
     }
-    const served = await this.volume.among(places);
+    const served = await this.volume.among(locations);
     if (this.hasSaid && path !== "") return;
-    if (served !== "unknown" && served !== places[0]) return;
+    if (served !== "unknown" && served !== locations[0]) return;
     this.hasSaid = true;
     const what = path === "" ? "the whole volume" : shownName(posix.join(root, path));
     const meaning = `means ${what}, not ${shownName(posix.resolve(directory, typed))}`;
@@ -179,9 +180,9 @@ export class TypedPaths {
 
 /** The path of the volume for an absolute path, which may be one of the host. */
 export async function absoluteMeant(context: CommandContext, volume: ServedVolume, typed: string): Promise<string> {
-  const places = typed.startsWith("/") ? placesOf(posix.resolve(unspelled(typed))) : [];
-  if (places.length === 0) warnOfHostPath(context, typed);
-  return places.length > 0 ? await hostPathMeant(context, volume, typed, places) : typed;
+  const locations = typed.startsWith("/") ? locationsOf(posix.resolve(unspelled(typed))) : [];
+  if (locations.length === 0) warnOfHostPath(context, typed);
+  return locations.length > 0 ? await hostPathMeant(context, volume, typed, locations) : typed;
 }
 
 /** For a path that leads into no volume of this host. It still counts from the root, since scripts rely on that. */
@@ -198,11 +199,11 @@ async function hostPathMeant(
   context: CommandContext,
   volume: ServedVolume,
   typed: string,
-  places: readonly HostPlace[],
+  locations: readonly HostLocation[],
 ) {
-  const served = await volume.among(places);
+  const served = await volume.among(locations);
   const isServed = typeof served === "object";
-  const { root, entrance, path } = isServed ? served : places[0]!;
+  const { root, entrance, path } = isServed ? served : locations[0]!;
   // A volume at /data may have a directory data, and up to version 0.3.0 /data/a meant a file in that. Which of the two
   // files exists must not decide: a second `rm /data/a` would delete the other one.
   // The replica tells nothing of the directory to a caller that may only write there.

@@ -4,7 +4,7 @@ import { shownName } from "./names.js";
 import { excludeText } from "./tree-excludes.js";
 
 /** A comparison of a large volume takes minutes, and `safefile status` makes it. This look only has to be a warning. */
-const LOOK_MS_MAX = 2_000;
+const PROBE_MS_MAX = 2_000;
 const FILES_MAX = 1_000;
 
 /** The live files and links that a rebuild would not give as they are, because no revision has them so. */
@@ -21,7 +21,7 @@ export interface Uncaptured {
 
 export async function uncapturedIn({ client, signal }: CommandContext): Promise<Uncaptured> {
   const found = { files: 0, example: undefined as string | undefined, isCounted: false, problem: undefined };
-  const late = AbortSignal.timeout(LOOK_MS_MAX);
+  const late = AbortSignal.timeout(PROBE_MS_MAX);
   const options = { signal: signal ? AbortSignal.any([signal, late]) : late };
   try {
     for await (const { event } of client.captures.status("", options)) {
@@ -59,6 +59,6 @@ export function uncapturedText(found: Uncaptured, output: CommandContext["output
   }
   if (storedExclude.length > 0) return `all are in the history, except ${excluded}`;
   if (isCounted) return "all are in the history";
-  const why = problem ? `not compared (${problem})` : `not all compared within ${LOOK_MS_MAX / 1_000} s`;
+  const why = problem ? `not compared (${problem})` : `not all compared within ${PROBE_MS_MAX / 1_000} s`;
   return `${why}. The mirror lacks what no capture has stored, which ${status} lists, and ${excluded}`;
 }

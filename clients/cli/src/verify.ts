@@ -54,7 +54,8 @@ export async function verify(context: CommandContext, typed: string | undefined,
 
 function showFinding(output: Output, finding: VerifyFinding): Promise<void> {
   const { path, storeName, message, repaired } = finding;
-  const [problem, revision] = [nameOf(VerifyProblem, finding.problem), Number(finding.revision)];
+  const problem = nameOf(VerifyProblem, finding.problem);
+  const revision = Number(finding.revision);
   const parts = [repaired ? "repaired" : problem, path && shellWord(path), revision && `revision ${revision}`, message];
   return output.item(
     { event: "finding", problem, path, revision, storeName, offset: Number(finding.offset), repaired, message },
@@ -63,8 +64,11 @@ function showFinding(output: Output, finding: VerifyFinding): Promise<void> {
 }
 
 function showSummary(output: Output, summary: VerifySummary): Promise<void> {
-  const [bytes, revisions, findings] = [Number(summary.bytes), Number(summary.revisions), Number(summary.findings)];
-  const [repaired, damaged] = [Number(summary.repaired), Number(summary.damaged)];
+  const bytes = Number(summary.bytes);
+  const revisions = Number(summary.revisions);
+  const findings = Number(summary.findings);
+  const repaired = Number(summary.repaired);
+  const damaged = Number(summary.damaged);
   const durationMs = summary.duration ? msOf(summary.duration) : 0;
   const outside = findings - repaired - damaged;
   const found = `${count(findings, "finding")} (${repaired} repaired, ${damaged} damaged, ${outside} changed by other programs)`;

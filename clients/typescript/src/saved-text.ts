@@ -48,7 +48,8 @@ function encodingOf([first, second, third, fourth]: Uint8Array): "utf-8" | "utf-
 
 function notUtf8(bytes: Uint8Array): TextError {
   // Binary search for the longest prefix that is valid UTF-8.
-  let [good, bad] = [0, bytes.length];
+  let good = 0;
+  let bad = bytes.length;
   while (bad - good > 1) {
     const middle = (good + bad) >> 1;
     if (beginningOf(bytes, middle) === undefined) bad = middle;

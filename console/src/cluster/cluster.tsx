@@ -97,7 +97,8 @@ function Results({ title, results }: { title: string; results: ResultSummary | u
 /** A call that is refused before its operation begins, as by a draining replica, fails only as a call. */
 function Figures({ report: { activity, incidents, locksHeld, locksWaiting } }: { report: GetReportResponse }) {
   const times = activity?.calls?.duration;
-  const [deaths, recoveries] = [incidents.REPLICA_DEAD ?? 0n, activity?.recoveries ?? 0n];
+  const deaths = incidents.REPLICA_DEAD ?? 0n;
+  const recoveries = activity?.recoveries ?? 0n;
   return (
     <dl class="figures">
       <Results title="Calls" results={activity?.calls} />

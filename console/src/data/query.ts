@@ -19,7 +19,9 @@ export function useQuery<T>(key: string, load: (signal: AbortSignal) => Promise<
   latest.load = load;
   useEffect(() => {
     const ended = new AbortController();
-    let [isLoading, isWanted, isRefused] = [false, false, false];
+    let isLoading = false;
+    let isWanted = false;
+    let isRefused = false;
     let data: T | undefined;
     const run = async (): Promise<void> => {
       isWanted = true;

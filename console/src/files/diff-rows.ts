@@ -14,13 +14,16 @@ export interface Row {
 /** Lays out a unified diff, which may be cut off. Added lines stand beside those that they replace. */
 export function rowsOf(diff: string): Row[] {
   const rows: Row[] = [];
-  let [left, right, isInHunk] = [0, 0, false];
+  let left = 0;
+  let right = 0;
+  let isInHunk = false;
   /** The row that takes the next added line. */
   let unpaired = 0;
   let last: Line | undefined;
   for (const line of diff.split("\n")) {
     const hunk = /^@@ -(\d+)\S* \+(\d+)/.exec(line);
-    const [sign, text] = [isInHunk ? line[0] : undefined, line.slice(1)];
+    const sign = isInHunk ? line[0] : undefined;
+    const text = line.slice(1);
     if (hunk) {
       [left, right, isInHunk] = [Number(hunk[1]), Number(hunk[2]), true];
       if (left > 1) unpaired = rows.push({ kind: "gap", sides: [undefined, undefined] });
@@ -49,9 +52,11 @@ const WORDS = /[\p{L}\p{N}\p{M}]+|./gsu;
 
 /** Splits a line into the words that `other` begins with, those that differ, and those that `other` ends with. */
 export function splitByChange(text: string, other: string): [string, string, string] {
-  const [own, others] = [text.match(WORDS) ?? [], other.match(WORDS) ?? []];
+  const own = text.match(WORDS) ?? [];
+  const others = other.match(WORDS) ?? [];
   const shortest = Math.min(own.length, others.length);
-  let [head, tail] = [0, 0];
+  let head = 0;
+  let tail = 0;
   while (head < shortest && own[head] === others[head]) head += 1;
   while (head + tail < shortest && own.at(-1 - tail) === others.at(-1 - tail)) tail += 1;
   const end = own.length - tail;

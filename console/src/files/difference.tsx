@@ -75,7 +75,8 @@ export function Difference({ answer, titles, isReversed = false }: DifferencePro
 }
 
 function Cell({ row: { kind, sides }, side }: { row: Row; side: number }) {
-  const [line, other] = [sides[side], sides[1 - side]];
+  const line = sides[side];
+  const other = sides[1 - side];
   if (!line) return <td class="none" />;
   const Text = kind === "same" ? "span" : side === 0 ? "del" : "ins";
   // A carriage return at the end is shown only where it is the difference.

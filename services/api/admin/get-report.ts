@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/admin_service_pb.js";
-import { type Availability, addressOf } from "../../monitoring/report/availability.js";
+import { type AvailabilityReport, reportedAddressOf } from "../../monitoring/report/availability.js";
 import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../monitoring/report/page.js";
 import type { ReportedReplica } from "../../monitoring/report/reports.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -76,7 +76,7 @@ export const getReport =
 /** File systems that grow on demand claim a size of 8 EiB, which is just beyond the range. */
 const toInt64 = (value = 0): bigint => (value >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(value));
 
-const toAvailability = ({ replicasServing, outages }: Availability): v1.Availability =>
+const toAvailability = ({ replicasServing, outages }: AvailabilityReport): v1.Availability =>
   create(v1.AvailabilitySchema, {
     replicasServing,
     outages: outages.map(({ kind, seenMs, ...outage }) => ({
@@ -90,7 +90,7 @@ const toReplica = ({ incarnation, status, status: { load }, isSilent, figures }:
   create(v1.ReplicaReportSchema, {
     incarnation,
     host: status.host,
-    address: addressOf({ incarnation, status }),
+    address: reportedAddressOf({ incarnation, status }),
     silent: isSilent,
     version: status.version,
     state: v1.ReplicaState[status.state],

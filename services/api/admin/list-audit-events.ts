@@ -7,7 +7,7 @@ import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import { shownName } from "../../volume/history-root.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { Room } from "../grpc/answer-size.js";
+import { AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
 import { shortNameOf } from "../grpc/method-kind.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
@@ -39,7 +39,7 @@ export const listAuditEvents =
 
     const events: AuditEvent[] = [];
     const damaged = new Set<string>();
-    const room = new Room();
+    const budget = new AnswerBudget();
     let searched = 0;
     let nextPageToken = "";
     for await (const recorded of callsBefore(catalog, last, startMs, damaged)) {
@@ -50,7 +50,7 @@ export const listAuditEvents =
         (method === "" || call.method === method) &&
         (path === "" || call.paths.some((each) => isWithin(each, path) || (namesTrees(call) && isWithin(path, each))));
       const event = matches && toAuditEvent(volumeName, recorded, (each) => isWithin(each, path));
-      if (events.length === size || ++searched > SEARCHED_MAX || (event && !room.takes(AuditEventSchema, event))) {
+      if (events.length === size || ++searched > SEARCHED_MAX || (event && !budget.takes(AuditEventSchema, event))) {
         nextPageToken = toPageToken(`${filter} ${last.timeMs} ${last.chain} ${last.sequence}`);
         break;
       }

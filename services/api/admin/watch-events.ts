@@ -50,9 +50,10 @@ export const watchEvents = ({ volumeName, incidents, audit, limits }: ApiDepende
     const follower = request.includeAudit ? (resumed ?? (await followFromNow(audit))) : undefined;
     const trail = follower?.follow(limits.watchPollMs, signal);
     const positions = follower ? [from, follower.position] : [from];
-    for await (const told of trail ? withTrail(watched, trail, from === "") : watched) {
-      positions["followed" in told ? 1 : 0] = told.position;
-      const message = "followed" in told ? fromTrail(volumeName, told.followed) : toEvent(volumeName, told.event);
+    for await (const reported of trail ? withTrail(watched, trail, from === "") : watched) {
+      positions["followed" in reported ? 1 : 0] = reported.position;
+      const message =
+        "followed" in reported ? fromTrail(volumeName, reported.followed) : toEvent(volumeName, reported.event);
       message.resumeToken = toPageToken(positions.join("|"));
       yield message;
     }

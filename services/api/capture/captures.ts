@@ -5,7 +5,7 @@ import type { CallContext } from "../grpc/call.js";
 import { checkVolume } from "../grpc/fields.js";
 import type { Services } from "../grpc/services.js";
 import { jobPage } from "../jobs.js";
-import { captureFollowedBy, toCapture, toListed } from "./messages.js";
+import { captureFollowedBy, toCapture, toListedCapture } from "./messages.js";
 
 /** The RPCs about captures that have been started. */
 export function captureHandlers({ volumeName, captureJobs }: ApiDependencies): Services["capture"] {
@@ -23,7 +23,7 @@ export function captureHandlers({ volumeName, captureJobs }: ApiDependencies): S
       checkVolume(request.volume, volumeName);
       const mayFollow = captureFollowedBy(context);
       const { page, nextPageToken } = await jobPage(captureJobs, request, mayFollow, CaptureSchema, (view) =>
-        toListed(volumeName, view, context.rights),
+        toListedCapture(volumeName, view, context.rights),
       );
       return { captures: page, nextPageToken };
     },

@@ -6,7 +6,7 @@ import { deploymentOf } from "../../read/query/link-above.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { Rights } from "../grpc/rights.js";
 import { listedAt } from "../snapshots/snapshots.js";
-import { toListed, toSchedule } from "./messages.js";
+import { toListedCapture, toSchedule } from "./messages.js";
 
 /** The schedules that the caller may know. */
 export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise<CaptureSchedule[]> {
@@ -16,7 +16,7 @@ export async function schedulesFor(on: ApiDependencies, rights: Rights): Promise
     if (!schedule || !(rights.mayAdminister() || rights.mayReadAll(schedule.request.path))) continue;
     const last = await on.schedules.capture(name, runs.at(-1));
     const isShown = last && (rights.mayAdminister() || rights.mayReadAll(last.job.request.path));
-    found.push(toSchedule(schedule, isShown ? toListed(on.volumeName, last, rights) : undefined));
+    found.push(toSchedule(schedule, isShown ? toListedCapture(on.volumeName, last, rights) : undefined));
   }
   return found;
 }

@@ -8,7 +8,7 @@ import type { Handler } from "../grpc/services.js";
 import { coverageAt, schedulesFor } from "./coverage.js";
 import { shownExcludes, toProblem, toRoom } from "./messages.js";
 import { readTree } from "./tree.js";
-import { Verdict } from "./verdict.js";
+import { SafetyVerdict } from "./verdict.js";
 
 const STATES = { new: EntryState.UNPROTECTED, changed: EntryState.CHANGED, deleted: EntryState.DELETED };
 const TYPES = { file: FileType.FILE, directory: FileType.DIRECTORY, symlink: FileType.SYMLINK };
@@ -26,7 +26,7 @@ export const getStatus = (on: ApiDependencies): Handler<"getStatus"> =>
     const coverage = await schedulesFor(on, rights)
       .then((schedules) => coverageAt(on, tree, schedules, rights))
       .catch(() => undefined);
-    const verdict = new Verdict(tree, coverage);
+    const verdict = new SafetyVerdict(tree, coverage);
     const onEntry = verdict.add.bind(verdict);
     for await (const event of on.status.of({ tree, exclude, fold: request.fold, entriesMax, signal, onEntry })) {
       if ("summary" in event) {

@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/capture_service_pb.js";
-import type { CaptureRoom } from "../../capture/engine/room.js";
-import { CAPTURES, type CaptureRequest, type CaptureView, type JobProgress, NO_COUNTS } from "../../capture/job.js";
+import type { CaptureRoom } from "../../capture/engine/space.js";
+import { CAPTURES, type CaptureJobRequest, type CaptureView, type JobProgress, NO_COUNTS } from "../../capture/job.js";
 import type { Problem } from "../../capture/problems.js";
 import type { Schedule } from "../../capture/schedule-store.js";
 import type { MayFollow } from "../../jobs/jobs.js";
@@ -13,7 +13,7 @@ import { followedBy, toCompletion, toJobFields } from "../jobs.js";
 
 /** As for restores. A scheduled capture is also known to all that may read its tree: they rely on it. */
 export const captureFollowedBy =
-  (context: CallContext): MayFollow<CaptureRequest> =>
+  (context: CallContext): MayFollow<CaptureJobRequest> =>
   (request) =>
     (request.isScheduled === true && context.rights.mayReadAll(request.path)) || followedBy(context)(request);
 
@@ -66,7 +66,7 @@ export function toCapture(volume: string, { job, status }: CaptureView, rights: 
 }
 
 /** A capture as lists have it. */
-export const toListed = (volume: string, { job, status }: CaptureView, rights: Rights): v1.Capture =>
+export const toListedCapture = (volume: string, { job, status }: CaptureView, rights: Rights): v1.Capture =>
   toCapture(volume, { job, status: { ...status, problems: [], unsteadyPaths: [] } }, rights);
 
 export const toSchedule = ({ request, intervalMs, updateTimeMs }: Schedule, lastCapture?: v1.Capture) =>

@@ -8,7 +8,7 @@ import type { Snapshot } from "../../model/snapshot.js";
 const LOST_SHARE = 1 / 5;
 
 /** Decides whether a tree is safe, from all entries that differ from their history. */
-export class Verdict {
+export class SafetyVerdict {
   private hasFiles = false;
   private hasUnscheduled = false;
 

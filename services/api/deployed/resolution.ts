@@ -12,7 +12,7 @@ import type { CallContext } from "../grpc/call.js";
 import { findSnapshot } from "../grpc/point.js";
 import { entryAt } from "../history/stat-past.js";
 
-export interface Resolution extends LinkAbove {
+export interface PathResolution extends LinkAbove {
   /** The release that was served at the point. */
   readonly release?: number | undefined;
   /** The path within that release. Undefined if the point is a snapshot of the link alone. */
@@ -30,7 +30,7 @@ export async function resolve(
   path: string,
   point: Pick<Point, "kind"> | undefined,
   context: CallContext,
-): Promise<Resolution | undefined> {
+): Promise<PathResolution | undefined> {
   const above = await linkAbove(on.mutations.files, path);
   if (!above || !context.rights.mayRead(above.link)) return undefined;
   return above.current ? await releaseAt(on, above, point, context) : above;
@@ -41,7 +41,7 @@ export async function releaseAt(
   above: LinkAbove,
   point: Pick<Point, "kind"> | undefined,
   context: CallContext,
-): Promise<Resolution> {
+): Promise<PathResolution> {
   const { link, current } = above;
   const at = (release: number | undefined) =>
     release ? { ...above, release, path: inRelease(above, release) } : above;

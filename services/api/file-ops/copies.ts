@@ -10,7 +10,7 @@ import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { refuse } from "../grpc/fields.js";
 
 /** Finds the content for a copy when the target is locked. The source is not locked, but read as of one instant. */
-export class Copies {
+export class CopySources {
   constructor(
     private readonly files: Files,
     readonly revisions: Revisions,

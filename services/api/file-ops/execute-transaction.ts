@@ -34,7 +34,7 @@ import { toMade } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
 import type { Mutations } from "../mutations.js";
 import { fromAppend } from "./append-file.js";
-import type { Copies } from "./copies.js";
+import type { CopySources } from "./copies.js";
 import { checkTarget, moveOf } from "./move-file.js";
 import { fromEdits } from "./patch-file.js";
 import { fromAttributes } from "./set-attributes.js";
@@ -90,7 +90,7 @@ export class ExecuteTransaction {
   constructor(
     private readonly mutations: Mutations,
     private readonly revisions: Revisions,
-    private readonly copies: Copies,
+    private readonly copies: CopySources,
   ) {}
 
   async run(request: ExecuteTransactionRequest, context: CallContext) {

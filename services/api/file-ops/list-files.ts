@@ -10,7 +10,7 @@ import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/
 import { toFileInfo } from "../grpc/messages.js";
 import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
-import { SeenListing } from "./seen-listing.js";
+import { VisibleListing } from "./visible-listing.js";
 
 /** Stands between the path and the id of the listing in a page token. No name has a NUL. */
 const BEFORE_ID = "/\0";
@@ -27,7 +27,7 @@ export const listFiles =
     const { recursive } = request;
     const { files, leftOut, next } = rights.mayReadAll(directory)
       ? await listing.page(directory, { recursive, after, count, id })
-      : await new SeenListing(listing, live, rights, recursive, id).page(directory, { after, count });
+      : await new VisibleListing(listing, live, rights, recursive, id).page(directory, { after, count });
     const shown: (FileInfo | undefined)[] = [...files];
     await eachOf(request.verify ? files : [], VERIFIED_PARALLEL, async (info, at) => {
       signal.throwIfAborted();

@@ -1,6 +1,6 @@
 import { PathNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { linkWarning, type Resolution, resolve } from "../deployed/resolution.js";
+import { linkWarning, type PathResolution, resolve } from "../deployed/resolution.js";
 import { canonicalDirectory, checkVolume } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
 import type { Handler } from "../grpc/services.js";
@@ -22,7 +22,7 @@ export const statFile =
     return { file: toFileInfo(volumeName, { xattrs, plainMode, selinuxType, ...info }) };
   };
 
-const toResolution = (resolution: Resolution) => ({
+const toResolution = (resolution: PathResolution) => ({
   linkPath: resolution.link,
   linkTarget: resolution.target,
   currentRelease: BigInt(resolution.current ?? 0),

@@ -11,7 +11,7 @@ export class UploadCheck {
   constructor(
     private readonly rules: PathRules,
     /** Whether the upload may go on after this error. */
-    private readonly isExcused: (error: unknown) => Promise<boolean>,
+    private readonly isTolerated: (error: unknown) => Promise<boolean>,
     asker: Asker,
   ) {
     this.scan = rules.beginScan(asker);
@@ -48,7 +48,7 @@ export class UploadCheck {
     try {
       await check();
     } catch (error) {
-      if (!(await this.isExcused(error))) throw error;
+      if (!(await this.isTolerated(error))) throw error;
       this.isOver = true;
     }
   }

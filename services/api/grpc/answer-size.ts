@@ -22,7 +22,7 @@ function boundOf(value: unknown): number {
 }
 
 /** Counts the space that is left in one answer while items are added. */
-export class Room {
+export class AnswerBudget {
   private isEmpty = true;
   /** Items that fit even by their bounds. Most answers are far from full, and need not be encoded twice. */
   private readonly unmeasured: (() => number)[] = [];
@@ -48,12 +48,12 @@ export class Room {
 export function fitting<Desc extends DescMessage>(
   schema: Desc,
   items: readonly MessageInitShape<Desc>[],
-  room = new Room(),
+  budget = new AnswerBudget(),
 ): MessageShape<Desc>[] {
   const fit: MessageShape<Desc>[] = [];
   for (const item of items) {
     const message = create(schema, item);
-    if (!room.takes(schema, message)) break;
+    if (!budget.takes(schema, message)) break;
     fit.push(message);
   }
   return fit;

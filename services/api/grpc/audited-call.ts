@@ -53,7 +53,7 @@ export class AuditedCall {
   private paths: readonly string[] = [];
   private request: AuditedRequest | undefined;
   /** What the handler has told of the call's result. */
-  private told: Pick<CallEntry, "note" | "outcome" | "operation" | "replayed"> = {};
+  private reported: Pick<CallEntry, "note" | "outcome" | "operation" | "replayed"> = {};
   private others: readonly string[] | undefined;
   private isAdmitted = false;
   private hasBegun = false;
@@ -92,17 +92,17 @@ export class AuditedCall {
 
   /** Notes that the call has found nothing to do, so that its entry does not look like a change. */
   changesNothing(): void {
-    this.told.outcome = "NOT_COMMITTED";
+    this.reported.outcome = "NOT_COMMITTED";
   }
 
   /** Notes that an earlier call with the same request id has done the work, perhaps by `operation`. */
   repeats(operation?: string): void {
-    this.told = { ...this.told, replayed: true, ...(operation && { operation, outcome: "COMMITTED" }) };
+    this.reported = { ...this.reported, replayed: true, ...(operation && { operation, outcome: "COMMITTED" }) };
   }
 
   /** Notes the job that the call has started, or has found by its request id. */
   starts({ job, isRepeated }: { readonly job: { readonly id: string }; readonly isRepeated?: boolean }): void {
-    this.told.note = `as job ${job.id}`;
+    this.reported.note = `as job ${job.id}`;
     if (isRepeated) this.repeats();
   }
 
@@ -163,7 +163,7 @@ export class AuditedCall {
     if (restore?.request && this.paths.length === 0) this.paths = pathsIn(restore.request);
     if (result?.replayed) this.repeats(result.operationId);
     if (this.request?.fields.dryRun) this.changesNothing();
-    const entry = { ...this.shortEntry(), ...this.told };
+    const entry = { ...this.shortEntry(), ...this.reported };
     entry.requestId ??= requestId;
     entry.lockId ??= lock?.lockId;
     // The caller hears that there was nothing to remove, but what it has named is there and stays.
@@ -181,8 +181,8 @@ export class AuditedCall {
     if (!this.isRecorded && !this.isConcealed && !isRefusal(failure)) return;
     const { status, reason, outcome, metadata } = failure;
     // Any stranger can make a call whose credentials are refused.
-    const isStranger = reason === "UNAUTHENTICATED" && this.identity === "";
-    const lengthsMax = isStranger ? TEXT_LENGTH_MAX : PATH_LENGTHS_MAX;
+    const isAnonymous = reason === "UNAUTHENTICATED" && this.identity === "";
+    const lengthsMax = isAnonymous ? TEXT_LENGTH_MAX : PATH_LENGTHS_MAX;
     let short = this.shortEntry(lengthsMax);
     // Errors about locks call the root so.
     const causes = [...pathsIn(metadata), ...(this.concealed ?? [])].filter((path) => path !== "/");

@@ -1,7 +1,7 @@
 /** Decodes the one request of a call: once, as late as possible, and in slices if it has many fields. */
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { AuditedCall } from "./audited-call.js";
-import { readBeginning, readInSlices, readRequest, Undecoded, Unreadable } from "./definition.js";
+import { readBeginning, readInSlices, readRequest, UndecodableRequest, Undecoded } from "./definition.js";
 import type { Ended } from "./ended.js";
 import { streamsRequests } from "./method-kind.js";
 import type { Wire } from "./wire.js";
@@ -20,7 +20,7 @@ interface Call {
 function decodeUpTo({ method, wire, audit }: Call, fieldsMax?: number): object | undefined {
   if (streamsRequests(method)) return undefined;
   if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes, fieldsMax);
-  if (wire.request instanceof Unreadable) return undefined;
+  if (wire.request instanceof UndecodableRequest) return undefined;
   // For the rate of bytes, all of it counts as content.
   if (wire.request instanceof Undecoded) return { data: wire.request.bytes };
   audit?.note(wire.request);
@@ -36,7 +36,7 @@ export function noteFailed(call: Call): void {
   decodeEarly(call);
   if (!audit || !(wire.request instanceof Undecoded)) return;
   const beginning = readBeginning(method.input, wire.request, EARLY_FIELDS_MAX);
-  if (!(beginning instanceof Unreadable)) audit.note(beginning);
+  if (!(beginning instanceof UndecodableRequest)) audit.note(beginning);
 }
 
 /** Returns a promise only for a request of many fields. That rejects when the call ends meanwhile. */
@@ -46,7 +46,7 @@ export function decode(call: Call): Promise<void> | undefined {
   if (!(wire.request instanceof Undecoded)) return undefined;
   return readInSlices(method.input, wire.request).then((request) => {
     if (ended.reason !== undefined) throw ended.reason;
-    if (request instanceof Unreadable) noteFailed(call);
+    if (request instanceof UndecodableRequest) noteFailed(call);
     wire.request = request;
     decodeUpTo(call);
   });

@@ -20,14 +20,14 @@ import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { traceIdsIn } from "./call-ids.js";
-import { type CallPlaceLimits, CallPlaces } from "./call-places.js";
+import { type CallQuotaLimits, CallQuotas } from "./call-quotas.js";
 import { decode, decodeEarly, noteFailed } from "./call-request.js";
 import { type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import type { Request } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
-import { isChange, type OpenCall, reasonOf, turnOf } from "./open-call.js";
+import { endReasonOf, isChange, type OpenCall, turnOf } from "./open-call.js";
 import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
@@ -75,7 +75,7 @@ type Reply<M extends DescMethod> = MessageInitShape<M["output"]>;
 type RequestStream = Wire & grpc.ServerReadableStream<object, object>;
 export type AnyHandler = (input: unknown, context: CallContext) => Promise<object> | Several<object>;
 
-export interface CallLimits extends CallerLimitSettings, CallPlaceLimits {
+export interface CallLimits extends CallerLimitSettings, CallQuotaLimits {
   /** How long a download waits for a caller that takes no message. */
   readonly readIdleMs: number;
   /** After this time a watch of a caller with a name has to begin again, so that its credentials are checked. */
@@ -105,14 +105,14 @@ export interface CallsDependencies {
 export class Calls {
   private readonly open = new Set<OpenCall>();
   private readonly callerLimits: CallerLimits;
-  private readonly places: CallPlaces;
+  private readonly quotas: CallQuotas;
 
   constructor(
     private readonly limits: CallLimits,
     private readonly dependencies: CallsDependencies,
   ) {
     this.callerLimits = new CallerLimits(limits);
-    this.places = new CallPlaces(limits);
+    this.quotas = new CallQuotas(limits);
   }
 
   /** How many calls with a stream are open. */
@@ -210,7 +210,7 @@ export class Calls {
       };
       await cancellingLeaseWaits(ended, () => this.dependencies.scheduler.call(method.name, serve));
     } catch (error) {
-      this.fail(call, reasonOf(call) ?? behindAbort(error));
+      this.fail(call, endReasonOf(call) ?? behindAbort(error));
     } finally {
       clearTimeout(renewal);
       call.span.set({ "safefile.request.id": call.facts.get("request_id") });
@@ -249,7 +249,7 @@ export class Calls {
     if (audit) audit.identity = caller.identity;
     // The call may have been answered meanwhile. A change that began after that would contradict the answer.
     if (ended.reason !== undefined) throw ended.reason;
-    call.holdings = this.places.enter(caller, method);
+    call.holdings = this.quotas.enter(caller, method);
     if (this.callerLimits.isSet)
       call.allowance = this.callerLimits.admit(caller, host, method, () => decodeEarly(call));
   }

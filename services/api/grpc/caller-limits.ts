@@ -5,7 +5,7 @@ import { Rate } from "../../access/rate.js";
 import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/event-loop.js";
-import { Tally } from "../../model/tally.js";
+import { CallerTally } from "../../model/tally.js";
 import { hasManyChanges } from "./method-kind.js";
 
 export interface CallerLimitSettings {
@@ -50,7 +50,7 @@ export class CallerLimits {
   private readonly turns: Turns | undefined;
   private readonly bytes: Rate | undefined;
   private readonly streamsMax: number;
-  private readonly streams = new Tally();
+  private readonly streams = new CallerTally();
 
   constructor(settings: CallerLimitSettings) {
     this.calls = rateOf("calls a second", settings.callerCallsPerSecondMax, "callerCallsPerSecondMax");
@@ -87,7 +87,7 @@ export class CallerLimits {
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
       await calls?.pace(key, writesIn(message), signal);
       let amount = 0;
-      await forEachInSlices(carriersIn(message), (each) => (amount += contentBytesOf(each)));
+      await forEachInSlices(contentPartsIn(message), (each) => (amount += contentBytesOf(each)));
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
       // Otherwise a stream of empty chunks would pass both rates.
       else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
@@ -107,7 +107,7 @@ const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly ob
   writes.length + (write ? 1 : 0);
 
 /** The parts of a message of a stream that may have content. A list of operations has none. */
-const carriersIn = ({ writes = [], ...rest }: { part?: { case?: string }; writes?: object[] }) =>
+const contentPartsIn = ({ writes = [], ...rest }: { part?: { case?: string }; writes?: object[] }) =>
   rest.part?.case === "operations" ? [] : [rest, ...writes];
 
 const isEmptyChunk = ({ part }: { part?: { case?: string } }): boolean => part?.case === "chunk";

@@ -9,7 +9,9 @@ interface Part {
 }
 
 const { data, offset, crc32c } = ContentChunkSchema.field;
-const [DATA, OFFSET, CRC32C] = [data.number, offset.number, crc32c.number];
+const DATA = data.number;
+const OFFSET = offset.number;
+const CRC32C = crc32c.number;
 
 /**
  * Returns the encoder for messages of type `schema`. Chunks of content, which are nearly all bytes of a download, are

@@ -21,7 +21,7 @@ export type Request<M extends DescMethod> = MessageShape<M["input"]>;
 type Init = MessageInitShape<DescMessage>;
 
 /** Stands for a request that cannot be decoded. If decoding threw, grpc-js would answer INTERNAL. */
-export class Unreadable {
+export class UndecodableRequest {
   constructor(readonly cause: unknown) {}
 }
 
@@ -38,21 +38,25 @@ export function readRequest(schema: DescMessage, bytes: Uint8Array, fieldsMax = 
   try {
     return hasMoreFields(schema, bytes, fieldsMax) ? new Undecoded(bytes) : fromBinary(schema, bytes);
   } catch (error) {
-    return new Unreadable(error);
+    return new UndecodableRequest(error);
   }
 }
 
 /** A request with only the first `fieldsMax` of its fields. */
-export function readBeginning(schema: DescMessage, { bytes }: Undecoded, fieldsMax: number): Message | Unreadable {
+export function readBeginning(
+  schema: DescMessage,
+  { bytes }: Undecoded,
+  fieldsMax: number,
+): Message | UndecodableRequest {
   try {
     return fromBinary(schema, firstFields(schema, bytes, fieldsMax));
   } catch (error) {
-    return new Unreadable(error);
+    return new UndecodableRequest(error);
   }
 }
 
-export const readInSlices = (schema: DescMessage, { bytes }: Undecoded): Promise<Message | Unreadable> =>
-  decodeInSlices(schema, bytes).catch((error: unknown) => new Unreadable(error));
+export const readInSlices = (schema: DescMessage, { bytes }: Undecoded): Promise<Message | UndecodableRequest> =>
+  decodeInSlices(schema, bytes).catch((error: unknown) => new UndecodableRequest(error));
 
 /** Serializes one message, or several that are sent in one write. */
 function serializerOf(schema: DescMessage): grpc.serialize<unknown> {

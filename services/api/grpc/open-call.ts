@@ -4,7 +4,7 @@ import { pause } from "../../model/waiting.js";
 import type { RpcSpan } from "../../monitoring/telemetry/rpc.js";
 import type { Admission } from "./admission.js";
 import type { AuditedCall } from "./audited-call.js";
-import type { CallHoldings } from "./call-places.js";
+import type { CallHoldings } from "./call-quotas.js";
 import type { Allowance } from "./caller-limits.js";
 import type { Ended } from "./ended.js";
 import { isWatch } from "./method-kind.js";
@@ -46,7 +46,7 @@ export async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): P
  * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller
  * needs this one. Only the error of a change stands, since it has the outcome.
  */
-export function reasonOf(call: OpenCall): unknown {
+export function endReasonOf(call: OpenCall): unknown {
   if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
   return isChange(call) ? undefined : call.withdrawal;
 }

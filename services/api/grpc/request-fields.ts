@@ -36,7 +36,8 @@ function leftAfter(schema: DescMessage, bytes: Uint8Array, fieldsMax: number): n
 export function firstFields(schema: DescMessage, bytes: Uint8Array, fieldsMax: number): Uint8Array {
   let left = fieldsMax;
   const cut = (desc: DescMessage, whole: Uint8Array): Uint8Array => {
-    const [reader, writer] = [new BinaryReader(whole), new BinaryWriter()];
+    const reader = new BinaryReader(whole);
+    const writer = new BinaryWriter();
     while (reader.pos < reader.len && left-- > 0) {
       const at = reader.pos;
       const { field, inner } = nextField(desc, reader);

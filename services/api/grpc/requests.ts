@@ -2,12 +2,12 @@ import { type DescMessage, isMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ArgumentInvalidError, CallEndedError, LimitExceededError } from "../../errors/index.js";
-import { readInSlices, Undecoded, Unreadable } from "./definition.js";
+import { readInSlices, UndecodableRequest, Undecoded } from "./definition.js";
 import { ReadAhead } from "./read-ahead.js";
 import { roundTrip } from "./round-trip.js";
 
 export function readableOne(request: object): object {
-  if (!(request instanceof Unreadable)) return request;
+  if (!(request instanceof UndecodableRequest)) return request;
   if (request.cause instanceof LimitExceededError) throw request.cause;
   throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
 }

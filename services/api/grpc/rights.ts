@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { Labels, Policies } from "../../access/policy-set.js";
-import { ENTRIES_MAX, NEEDS_MAX, type Need, type Row, RPC_TABLE } from "../../access/rpc-table.js";
+import { NEEDS_MAX, type Need, REQUEST_ENTRIES_MAX, RPC_TABLE, type RpcRow } from "../../access/rpc-table.js";
 import type { Permit } from "../../access/shares.js";
 import { AccessDeniedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices } from "../../model/event-loop.js";
@@ -127,10 +127,10 @@ export class Rights {
 
 export const ALL_RIGHTS = new Rights();
 
-type Rows = Readonly<Record<string, Readonly<Record<string, Row<never>>>>>;
+type Rows = Readonly<Record<string, Readonly<Record<string, RpcRow<never>>>>>;
 
-export function rowOf({ parent, localName, name }: DescMethod): Row<object> {
-  const row = (RPC_TABLE as Rows)[parent.typeName]?.[localName] as Row<object> | undefined;
+export function rowOf({ parent, localName, name }: DescMethod): RpcRow<object> {
+  const row = (RPC_TABLE as Rows)[parent.typeName]?.[localName] as RpcRow<object> | undefined;
   // A test makes sure that each RPC has its row.
   if (!row) throw new Error(`${name} has no row in the table of rights`);
   return row;
@@ -160,7 +160,7 @@ export class CallerRights extends Rights {
   override admit(request: object): void {
     const needs = rowOf(this.method).needs(request);
     if (needs.length > NEEDS_MAX)
-      refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${ENTRIES_MAX} entries`);
+      refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${REQUEST_ENTRIES_MAX} entries`);
     else if (needs.length > 0) this.admitNeeds(needs, labelsOf(request));
     this.hasAdmitted ||= needs.length > 0 || !streamsRequests(this.method);
   }

@@ -2,13 +2,13 @@ import { create } from "@bufbuild/protobuf";
 import { type DiffEntry, DiffEntrySchema, DiffKind } from "#gen/history_service_pb.js";
 import { noteOn } from "../../past/lacking.js";
 import { Patch } from "../../past/patch.js";
-import { type Difference, TreeDiff } from "../../past/tree-diff.js";
+import { TreeDiff, type TreeDifference } from "../../past/tree-diff.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Handler } from "../grpc/services.js";
 import { checkContextLines } from "../recovery/diff-revisions.js";
-import { sentenceOf, toListed } from "./messages.js";
+import { sentenceOf, toListedEntry } from "./messages.js";
 
 /** A message is sent once it has this much of the patch. One piece more has at most a megabyte. */
 const DATA_BYTES = 256 * 1024;
@@ -48,12 +48,12 @@ export const diffTree = (dependencies: ApiDependencies): Handler<"diffTree"> =>
     }
   };
 
-const toDiffEntry = (volume: string, { path, kind, base, target, why }: Difference): DiffEntry =>
+const toDiffEntry = (volume: string, { path, kind, base, target, why }: TreeDifference): DiffEntry =>
   create(DiffEntrySchema, {
     path,
     kind: DiffKind[kind],
-    base: base && toListed(volume, base),
-    target: target && toListed(volume, target),
+    base: base && toListedEntry(volume, base),
+    target: target && toListedEntry(volume, target),
     problem: why === undefined ? "" : sentenceOf(why),
     note: base?.note ?? target?.note ?? "",
   });

@@ -1,6 +1,6 @@
 import { drawFor } from "../../access/call-memory.js";
 import { batchesOf } from "../../model/each.js";
-import { type Row, TreeUsage } from "../../past/tree-usage.js";
+import { TreeUsage, type UsageRow } from "../../past/tree-usage.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
@@ -27,7 +27,7 @@ export const getUsage = ({ volumeName, past }: ApiDependencies): Handler<"getUsa
     yield { storeBytes, leftOut: BigInt(usage.leftOut) };
   };
 
-const toUsage = (row: Row, seesStore: boolean) => ({
+const toUsage = (row: UsageRow, seesStore: boolean) => ({
   path: row.path,
   directory: row.isDirectory,
   liveFiles: BigInt(row.liveFiles),

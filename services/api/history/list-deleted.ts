@@ -8,14 +8,14 @@ import { DeletedPaths } from "../../past/deleted.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import type { EntryType } from "../../volume/volume.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { Room } from "../grpc/answer-size.js";
+import { AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { refuseToken } from "../grpc/page-token.js";
 import type { Handler } from "../grpc/services.js";
 import { markPinned } from "../recovery/pins.js";
 import { summaryOf } from "./deletion-summary.js";
-import { checkPlace, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
+import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 
 /** The id of the listing, and the last path that was looked at. */
 const TOKEN = /^([\w-]{16}) (.+)$/s;
@@ -27,11 +27,11 @@ export const listDeleted =
     const tree = canonicalDirectory(request.path);
     const size = checkPageSize(request.pageSize);
     const [id = randomBytes(12).toString("base64url"), after] = fromToken(request.pageToken, TOKEN) ?? [];
-    if (after !== undefined && problemOfPath(checkPlace(Buffer.from(after), tree).toString())) refuseToken();
+    if (after !== undefined && problemOfPath(checkPagePosition(Buffer.from(after), tree).toString())) refuseToken();
     const deleted = new DeletedPaths(past, new TreeWalk(past, tree, [undefined], context, id), context);
     const shown = (info: RevisionInfo | undefined) => info && toRevision(volumeName, info, context.rights);
     async function* found(isRecursive: boolean, from?: string) {
-      for await (const { path, deleted: gone } of deleted.looks(isRecursive, from as FilePath | undefined)) {
+      for await (const { path, deleted: gone } of deleted.scan(isRecursive, from as FilePath | undefined)) {
         context.signal.throwIfAborted();
         const type = gone && FileType[gone.type.toUpperCase() as Uppercase<EntryType>];
         const entry =
@@ -47,11 +47,12 @@ export const listDeleted =
     }
 
     const untilMs = performance.now() + PAGE_MS_MAX;
-    const room = new Room();
+    const budget = new AnswerBudget();
     const entries: DeletedEntry[] = [];
-    let [last, nextPageToken] = ["", ""];
+    let last = "";
+    let nextPageToken = "";
     for await (const { path, entry } of found(request.recursive, after)) {
-      const isFull = entry && (entries.length === size || !room.takes(DeletedEntrySchema, entry));
+      const isFull = entry && (entries.length === size || !budget.takes(DeletedEntrySchema, entry));
       if (last !== "" && (isFull || performance.now() > untilMs)) {
         nextPageToken = toToken([id, last]);
         break;

@@ -7,7 +7,7 @@ import { Receipts } from "../../past/receipts.js";
 import { type Logged, TreeLog } from "../../past/tree-log.js";
 import { restoreIdIn } from "../../restore/job.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { ANSWER_BYTES_MAX, Room } from "../grpc/answer-size.js";
+import { ANSWER_BYTES_MAX, AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { refuseToken } from "../grpc/page-token.js";
@@ -31,8 +31,8 @@ export function listOperations({ volumeName, past, history }: ApiDependencies): 
     const after = timeMs ? { timeMs: Number(timeMs), operation: (operation || undefined) as OperationId } : undefined;
     const shown = (logged: Logged) => toLogged(volumeName, logged, context.rights);
     // The entry of a capture may get other revisions after it was measured.
-    const room = new Room(ANSWER_BYTES_MAX / 4);
-    const fits = (logged: Logged) => room.takes(LoggedOperationSchema, shown(logged));
+    const budget = new AnswerBudget(ANSWER_BYTES_MAX / 4);
+    const fits = (logged: Logged) => budget.takes(LoggedOperationSchema, shown(logged));
     const { entries, next } = await log.page(after, checkPageSize(request.pageSize), fits);
     const operations = entries.map(shown);
     await markPinned(

@@ -3,17 +3,17 @@ import { create } from "@bufbuild/protobuf";
 import { type ListPastRequest, ListPastResponseSchema, PathNoteSchema } from "#gen/history_service_pb.js";
 import { type FilePath, parentOf } from "../../model/path.js";
 import { noteOn, uncapturedIn, withCaptures } from "../../past/lacking.js";
-import { PastListing, type Position } from "../../past/past-listing.js";
+import { type ListingPosition, PastListing } from "../../past/past-listing.js";
 import { isEntry } from "../../past/state.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { Room } from "../grpc/answer-size.js";
+import { AnswerBudget } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
-import { sentenceOf, toListed } from "./messages.js";
-import { checkPlace, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
+import { sentenceOf, toListedEntry } from "./messages.js";
+import { checkPagePosition, fromToken, PAGE_MS_MAX, toToken } from "./page.js";
 import { requiredPoint } from "./stat-past.js";
 
 /** The id of the listing, the time of the point, two depths, and the place with a character for each byte. */
@@ -33,9 +33,9 @@ export const listPast =
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);
     const size = checkPageSize(request.pageSize);
-    const [id = randomBytes(12).toString("base64url"), timeMs, open, doubt, place] =
+    const [id = randomBytes(12).toString("base64url"), timeMs, open, doubt, position] =
       fromToken(request.pageToken, TOKEN) ?? [];
-    const after = place === undefined ? undefined : checkPlace(Buffer.from(place, "latin1"), path);
+    const after = position === undefined ? undefined : checkPagePosition(Buffer.from(position, "latin1"), path);
     const point = await pointOf(dependencies, path, request.point, context.rights, timeMs);
     if (after && point.snapshot && point.timeMs !== Number(timeMs))
       refuse("page_token", "belongs to an earlier snapshot of that name");
@@ -43,7 +43,8 @@ export const listPast =
     const listing = new PastListing(past, walk, point, context, request.recursive ? Number.POSITIVE_INFINITY : 1);
 
     const untilMs = performance.now() + PAGE_MS_MAX;
-    const [page, room] = [create(ListPastResponseSchema), new Room()];
+    const page = create(ListPastResponseSchema);
+    const budget = new AnswerBudget();
     const uncaptured = (await uncapturedIn(path, point)).filter((each) => context.rights.mayRead(each));
     // As in an export, what a capture has left out makes the answer incomplete. Without a capture, the caller chose that.
     const lacking = uncaptured.filter(
@@ -53,7 +54,7 @@ export const listPast =
     );
     const named = (paths: string[]) =>
       paths.slice(0, NOTES_MAX).map((path) => create(PathNoteSchema, { path, note: uncapturedBy(point) }));
-    const told = new Set(lacking.slice(0, NOTES_MAX));
+    const reported = new Set(lacking.slice(0, NOTES_MAX));
     if (!after)
       [page.unknown, page.notes] = [named(lacking), named(uncaptured.filter((each) => !lacking.includes(each)))];
     if (!after && lacking.length > NOTES_MAX)
@@ -61,12 +62,12 @@ export const listPast =
     if (!after) page.pointNote = noteOn(point);
     /** What has come since the last place at which a page may end. */
     let added = create(ListPastResponseSchema);
-    let last: Position | undefined;
+    let last: ListingPosition | undefined;
     const take = (): void => {
       for (const list of ["files", "unknown", "notes"] as const) page[list].push(...(added[list] as never[]));
       added = create(ListPastResponseSchema);
     };
-    const endAt = ({ openDepth, doubtDepth, after }: Position) => {
+    const endAt = ({ openDepth, doubtDepth, after }: ListingPosition) => {
       page.nextPageToken = toToken([id, Math.trunc(point.timeMs), openDepth, doubtDepth, after.toString("latin1")]);
       return page;
     };
@@ -75,15 +76,15 @@ export const listPast =
       for (const state of states) {
         const noted = (note: string) => create(PathNoteSchema, { path: state.path, note });
         if (!isEntry(state)) {
-          if (!told.has(state.path)) added.unknown.push(noted(sentenceOf(state.why)));
+          if (!reported.has(state.path)) added.unknown.push(noted(sentenceOf(state.why)));
           continue;
         }
-        if (state.path !== path || state.file.type !== "directory") added.files.push(toListed(volumeName, state));
+        if (state.path !== path || state.file.type !== "directory") added.files.push(toListedEntry(volumeName, state));
         if (state.note) added.notes.push(noted(state.note));
       }
       const count = added.files.length + added.unknown.length;
       const isOver = page.files.length + page.unknown.length + count > size;
-      if (position && count > 0 && (!room.takes(ListPastResponseSchema, added) || isOver) && last) return endAt(last);
+      if (position && count > 0 && (!budget.takes(ListPastResponseSchema, added) || isOver) && last) return endAt(last);
       if (!position) continue;
       take();
       last = position;

@@ -14,10 +14,10 @@ export function fromToken(token: string, form: RegExp): string[] | undefined {
 }
 
 /** Refuses a place that does not lie below `tree`. Its last name need not be valid, and may be empty. */
-export function checkPlace(place: Buffer, tree: string): Buffer {
-  const end = place.lastIndexOf("/");
-  const directory = place.subarray(0, Math.max(0, end)).toString();
-  if (place.length === 0 || end === 0 || (directory !== "" && problemOfPath(directory))) refuseToken();
+export function checkPagePosition(position: Buffer, tree: string): Buffer {
+  const end = position.lastIndexOf("/");
+  const directory = position.subarray(0, Math.max(0, end)).toString();
+  if (position.length === 0 || end === 0 || (directory !== "" && problemOfPath(directory))) refuseToken();
   if (!isWithin(directory, tree)) refuse("page_token", "belongs to another directory");
-  return place;
+  return position;
 }

@@ -1,10 +1,10 @@
 import { PathNotPlainError } from "../../errors/index.js";
 import { OvertakenReadError } from "../../past/errors.js";
 import { sideOf } from "../../past/side.js";
+import { rangeOf } from "../content-sender.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { rangeOf } from "../reading.js";
 import { entryAt } from "./stat-past.js";
 
 export const readPast = (dependencies: ApiDependencies): Handler<"readPast"> =>

@@ -6,7 +6,7 @@ import { NothingThenError, UnknownThenError } from "../../past/errors.js";
 import { leftOutIn, noteOn, uncapturedAt } from "../../past/lacking.js";
 import { PastListing } from "../../past/past-listing.js";
 import { sideOf } from "../../past/side.js";
-import { type Entry, isEntry } from "../../past/state.js";
+import { isEntry, type PastEntry } from "../../past/state.js";
 import { TreeWalk } from "../../past/tree-walk.js";
 import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
@@ -15,7 +15,7 @@ import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import { readPoint } from "../grpc/point.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
-import { sentenceOf, toListed } from "./messages.js";
+import { sentenceOf, toListedEntry } from "./messages.js";
 
 type Context = Reader & { readonly rights: Rights };
 
@@ -25,7 +25,7 @@ export const statPast =
     const { volumeName, past } = dependencies;
     checkVolume(request.volume, volumeName);
     const entry = await entryAt(dependencies, canonicalDirectory(request.path), request.point, context);
-    const file = toListed(volumeName, entry);
+    const file = toListedEntry(volumeName, entry);
     const shown = entry.file.type === "file" ? shownAttributesOf(await sideOf(past, entry)) : entry.file;
     file.xattrs = shown.xattrs ?? {};
     if (shown.plainMode !== undefined) file.plainMode = shown.plainMode;
@@ -48,7 +48,7 @@ export async function entryAt(
   path: FilePath | "",
   wanted: Pick<Point, "kind"> | undefined,
   context: Context,
-): Promise<Entry & { readonly pointNote: string }> {
+): Promise<PastEntry & { readonly pointNote: string }> {
   const point = await requiredPoint(on, path, wanted, context.rights);
   const walk = new TreeWalk(on.past, path, [point], context);
   const state = await new PastListing(on.past, walk, point, context, 0).stateOf(await walk.nodeAt(path));

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from "node:crypto";
-import { pathOf } from "../../locks/client-locks/seen.js";
+import { errorPathOf } from "../../locks/client-locks/lease-queries.js";
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -25,15 +25,15 @@ export const acquireLock =
     const labels = checkLabels(request.labels, "labels");
     mutations.enter();
     const requestId = given || randomUUID();
-    facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
+    facts.set("volume", volumeName).set("path", errorPathOf(targets)).set("request_id", requestId);
     const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
-    const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
+    const canonical = JSON.stringify([...asked, Object.entries(labels).sort()]);
     const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
       clientLocks.acquire(
         {
           ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, labels, traceId, signal },
           name: name || processName,
-          requestSha256: createHash("sha256").update(essence).digest("hex"),
+          requestSha256: createHash("sha256").update(canonical).digest("hex"),
           identity: caller.identity,
           party: session === "" ? "" : ownedId(caller.identity, session),
         },

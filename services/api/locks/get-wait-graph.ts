@@ -7,11 +7,11 @@ import {
   type WaitParty,
   WaitPartySchema,
 } from "#gen/lock_service_pb.js";
-import { everyone } from "../../locks/client-locks/seen.js";
+import { listLeases } from "../../locks/client-locks/lease-queries.js";
 import type { Edge, Party } from "../../locks/deadlocks/cycles.js";
 import { type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { fitting, Room } from "../grpc/answer-size.js";
+import { AnswerBudget, fitting } from "../grpc/answer-size.js";
 import { checkVolume } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { toOwner, toTarget } from "./messages.js";
@@ -21,7 +21,7 @@ export const getWaitGraph =
   ({ volumeName, leases }: ApiDependencies): Handler<"getWaitGraph"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
-    const graph = toGraph(waitGraph(seenRows(await everyone(leases.quorum), rights)));
+    const graph = toGraph(waitGraph(seenRows(await listLeases(leases.quorum), rights)));
     return { ...graph, snapshotTime: timestampFromMs(Date.now()) };
   };
 
@@ -30,11 +30,11 @@ export const getWaitGraph =
  * Each wait comes with both of its parties.
  */
 export function toGraph({ parties, edges, cycles: found }: WaitGraph) {
-  const room = new Room();
+  const budget = new AnswerBudget();
   const cycles = fitting(
     WaitCycleSchema,
     found.map((cycle) => ({ partyIds: [...cycle.parties], victimPartyId: cycle.victim })),
-    room,
+    budget,
   );
   const inCycles = new Set(found.flatMap((cycle) => cycle.parties));
   const isInside = ({ waiter, holder }: Edge): number => Number(inCycles.has(waiter) && inCycles.has(holder));
@@ -44,7 +44,7 @@ export function toGraph({ parties, edges, cycles: found }: WaitGraph) {
   for (const edge of edges.toSorted((left, right) => isInside(right) - isInside(left))) {
     const wait = toEdge(edge);
     const ends = [edge.waiter, edge.holder].flatMap((id) => (shown.has(id) ? [] : (known.get(id) ?? []))).map(toParty);
-    if (!room.takes(WaitEdgeSchema, wait) || !ends.every((end) => room.takes(WaitPartySchema, end))) break;
+    if (!budget.takes(WaitEdgeSchema, wait) || !ends.every((end) => budget.takes(WaitPartySchema, end))) break;
     waits.set(edge, wait);
     for (const end of ends) shown.set(end.partyId, end);
   }

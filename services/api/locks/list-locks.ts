@@ -1,13 +1,13 @@
 import { type LockEntry, LockEntrySchema, LockWaiterSchema } from "#gen/lock_service_pb.js";
-import { comparePlaces, type Listed, listing, placeOf } from "../../locks/client-locks/listing.js";
-import { everyone } from "../../locks/client-locks/seen.js";
+import { listLeases } from "../../locks/client-locks/lease-queries.js";
+import { comparePositions, type ListedLock, listing, positionOf } from "../../locks/client-locks/listing.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { fitting, Room } from "../grpc/answer-size.js";
+import { AnswerBudget, fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
 import type { Handler } from "../grpc/services.js";
-import { isWanted, toLock, toWaiter } from "./messages.js";
+import { includesLock, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRows } from "./seen.js";
 
 const WAITERS_MAX = 100;
@@ -24,33 +24,33 @@ export const listLocks =
     const size = checkPageSize(request.pageSize);
     const path = canonicalDirectory(request.path);
     const filter = `${request.clientLocksOnly ? 1 : 0} ${path}`;
-    const after = placeIn(request.pageToken, filter);
-    const all = listing(seenRows(await everyone(leases.quorum), rights)).filter(
+    const after = positionIn(request.pageToken, filter);
+    const all = listing(seenRows(await listLeases(leases.quorum), rights)).filter(
       ({ line }) =>
-        isWanted(line, path, request.clientLocksOnly) && (!after || comparePlaces(placeOf(line), after) > 0),
+        includesLock(line, path, request.clientLocksOnly) && (!after || comparePositions(positionOf(line), after) > 0),
     );
     const locks = await pageOf(all.slice(0, size), on, rights);
     const last = all[locks.length - 1];
     return {
       locks,
       nextPageToken:
-        last && all.length > locks.length ? toPageToken(JSON.stringify([filter, ...placeOf(last.line)])) : "",
+        last && all.length > locks.length ? toPageToken(JSON.stringify([filter, ...positionOf(last.line)])) : "",
     };
   };
 
 /** The first of `all`, as many as fit into one answer. */
-async function pageOf(all: readonly Listed[], on: ApiDependencies, rights: Rights): Promise<LockEntry[]> {
-  const room = new Room();
+async function pageOf(all: readonly ListedLock[], on: ApiDependencies, rights: Rights): Promise<LockEntry[]> {
+  const budget = new AnswerBudget();
   const locks: LockEntry[] = [];
   for (let at = 0; locks.length === at && at < all.length; at += RECORDS_PARALLEL) {
     const some = await Promise.all(all.slice(at, at + RECORDS_PARALLEL).map((listed) => entryOf(listed, on, rights)));
-    locks.push(...fitting(LockEntrySchema, some, room));
+    locks.push(...fitting(LockEntrySchema, some, budget));
   }
   return locks;
 }
 
 async function entryOf(
-  { line, waiters, operation }: Listed,
+  { line, waiters, operation }: ListedLock,
   { volumeName, clientLocks }: ApiDependencies,
   rights: Rights,
 ) {
@@ -61,13 +61,13 @@ async function entryOf(
     waiters: fitting(
       LockWaiterSchema,
       waiters.slice(0, WAITERS_MAX).map((waiter, at) => toWaiter(volumeName, waiter, at + 1)),
-      new Room(WAITERS_BYTES_MAX),
+      new AnswerBudget(WAITERS_BYTES_MAX),
     ),
   };
 }
 
 /** Reads from a page token the place after which the page begins. */
-function placeIn(pageToken: string, filter: string): readonly [string, string] | undefined {
+function positionIn(pageToken: string, filter: string): readonly [string, string] | undefined {
   const text = fromPageToken(pageToken);
   if (text === "") return undefined;
   let parts: unknown;

@@ -76,14 +76,14 @@ const LOCK_PATHS_BYTES_MAX = 2 * 1024 * 1024;
 const WAITER_PATHS_BYTES_MAX = 1024 * 1024;
 
 /** The first of `targets`, up to `bytesMax` bytes of paths, as messages; and how many were left out. */
-function firstOf<T>(targets: readonly Target[], bytesMax: number, tell: (target: Target, at: number) => T) {
+function firstOf<T>(targets: readonly Target[], bytesMax: number, toMessage: (target: Target, at: number) => T) {
   let left = bytesMax;
   const end = targets.findIndex(({ path }) => {
     left -= Buffer.byteLength(path);
     return left < 0;
   });
-  const told = end < 0 ? targets : targets.slice(0, end);
-  return { targets: told.map(tell), targetsLeftOut: targets.length - told.length };
+  const reported = end < 0 ? targets : targets.slice(0, end);
+  return { targets: reported.map(toMessage), targetsLeftOut: targets.length - reported.length };
 }
 
 export const toTarget = ({ path, scope, mode }: Target): v1.LockTarget =>
@@ -138,6 +138,6 @@ const touches = (targets: readonly Target[], path: FilePath | ""): boolean =>
   targets.some(({ path: theirs, scope }) => isWithin(theirs, path) || (scope === "subtree" && isWithin(path, theirs)));
 
 /** Whether a listing or a watch of `path` includes this lock. */
-export function isWanted({ entry }: LockRow, path: FilePath | "", clientLocksOnly: boolean): boolean {
+export function includesLock({ entry }: LockRow, path: FilePath | "", clientLocksOnly: boolean): boolean {
   return touches(entry.targets, path) && (entry.owner.isClientLock || !clientLocksOnly);
 }

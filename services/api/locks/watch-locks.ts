@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { LockEventKind, WatchLocksResponseSchema } from "#gen/lock_service_pb.js";
-import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
+import { type FeedEvent, isLockToken } from "../../locks/client-locks/feed.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { canonicalDirectory, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { isWanted, toLock, toWaiter } from "./messages.js";
+import { includesLock, toLock, toWaiter } from "./messages.js";
 import { seenRecord, seenRow } from "./seen.js";
 
 export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"watchLocks"> =>
@@ -15,11 +15,11 @@ export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"
     const path = canonicalDirectory(request.path);
     const { resumeToken, clientLocksOnly } = request;
     if (resumeToken !== "" && !isLockToken(resumeToken)) refuse("resume_token", "must come from an earlier event");
-    const isTold = (line: LockRow): boolean => {
+    const isReported = (line: LockRow): boolean => {
       const seen = seenRow(line, rights);
-      return seen !== undefined && isWanted(seen, path, clientLocksOnly);
+      return seen !== undefined && includesLock(seen, path, clientLocksOnly);
     };
-    for await (const event of lockFeed.watch(resumeToken !== "", signal, isTold)) {
+    for await (const event of lockFeed.watch(resumeToken !== "", signal, isReported)) {
       const { line, record } = event;
       const seen = line && seenRow(line, rights);
       // The rights may have changed since the event was chosen.
@@ -31,7 +31,7 @@ export const watchLocks = ({ volumeName, lockFeed }: ApiDependencies): Handler<"
     }
   };
 
-function messageOf({ kind, line, record, reason = "", parties, token }: ToldEvent, volumeName: string) {
+function messageOf({ kind, line, record, reason = "", parties, token }: FeedEvent, volumeName: string) {
   const isWaiter = kind === "WAIT_STARTED" || kind === "WAIT_ENDED" || kind === "DEADLOCK";
   return create(WatchLocksResponseSchema, {
     resumeToken: token,

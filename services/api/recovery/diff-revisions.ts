@@ -52,7 +52,8 @@ export function diffRevisions(dependencies: ApiDependencies): Handler<"diffRevis
     if (base.link || target.link) return { ...sides, ...linkDifference(base, target) };
     if (await areIdentical(base, target)) return { ...sides, identical: true };
 
-    const [baseBytes, targetBytes] = [base.file?.sizeBytes ?? 0, target.file?.sizeBytes ?? 0];
+    const baseBytes = base.file?.sizeBytes ?? 0;
+    const targetBytes = target.file?.sizeBytes ?? 0;
     if (Math.max(baseBytes, targetBytes) > SIDE_BYTES_MAX)
       return {
         ...sides,

@@ -2,9 +2,9 @@ import { z } from "zod";
 import { type Revision, RevisionSchema } from "#gen/common_pb.js";
 import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
-import { FollowedLog, STRANDS_MAX, type Strand } from "../../read/query/followed-log.js";
+import { CURSORS_MAX, FollowedLog, type PathCursor } from "../../read/query/followed-log.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { ANSWER_BYTES_MAX, fitting, Room } from "../grpc/answer-size.js";
+import { ANSWER_BYTES_MAX, AnswerBudget, fitting } from "../grpc/answer-size.js";
 import { canonicalPath, checkPageSize } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
@@ -13,11 +13,11 @@ import { markPinned } from "./pins.js";
 
 const isPath = (path: unknown): boolean =>
   typeof path === "string" && path === path.normalize() && !problemOfPath(path);
-const Strands = z
+const Cursors = z
   .array(
     z.object({ path: z.custom<FilePath>(isPath), before: z.int().positive(), scope: z.enum(["all", "file", "back"]) }),
   )
-  .max(STRANDS_MAX);
+  .max(CURSORS_MAX);
 
 /** One page of ListRevisions with `follow`. */
 export async function followedRevisions(
@@ -27,27 +27,27 @@ export async function followedRevisions(
 ) {
   const path = canonicalPath(request.path);
   const size = checkPageSize(request.pageSize);
-  const strands = request.pageToken ? strandsOf(request.pageToken) : [{ path, before: 0, scope: "all" as const }];
-  const log = new FollowedLog(history, moveEnds, (each) => rights.mayRead(each), strands);
+  const cursors = request.pageToken ? cursorsOf(request.pageToken) : [{ path, before: 0, scope: "all" as const }];
+  const log = new FollowedLog(history, moveEnds, (each) => rights.mayRead(each), cursors);
   // The token may have many long paths.
-  const room = new Room(ANSWER_BYTES_MAX / 2);
+  const budget = new AnswerBudget(ANSWER_BYTES_MAX / 2);
   const revisions: Revision[] = [];
   let next = await log.peek();
   for (; next && revisions.length < size; next = await log.peek()) {
     const message = { ...toRevision(mutations.volumeName, next.info), ...toMoveEnds(next, rights) };
-    if (fitting(RevisionSchema, [message], room).length === 0) break;
+    if (fitting(RevisionSchema, [message], budget).length === 0) break;
     revisions.push(message);
     await log.pass(next);
   }
   await markPinned(store, revisions);
-  const nextPageToken = next ? toPageToken(JSON.stringify(log.strands)) : "";
+  const nextPageToken = next ? toPageToken(JSON.stringify(log.cursors)) : "";
   return { revisions, nextPageToken, followed: !log.isTruncated };
 }
 
-function strandsOf(token: string): Strand[] {
+function cursorsOf(token: string): PathCursor[] {
   const text = fromPageToken(token);
   try {
-    return Strands.parse(JSON.parse(text));
+    return Cursors.parse(JSON.parse(text));
   } catch {
     return refuseToken();
   }

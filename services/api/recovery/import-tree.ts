@@ -42,10 +42,8 @@ async function start(
   const path = canonicalDirectory(header.path, "header.path");
   const requestId = checkRequestId(header.requestId, "header.request_id");
   const overwrite = readOverwrite(overwritePolicy, "header.overwrite_policy");
-  const [priority, labels] = [
-    checkPriority(header.priority, "header.priority"),
-    checkLabels(header.labels, "header.labels"),
-  ];
+  const priority = checkPriority(header.priority, "header.priority");
+  const labels = checkLabels(header.labels, "header.labels");
   const lockId = readLockId(header.lockId, "header.lock_id");
   if (keepOwners && volumeUser().uid !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);

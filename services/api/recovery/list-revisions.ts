@@ -3,7 +3,7 @@ import type { ListRevisionsRequest } from "#gen/recovery_service_pb.js";
 import { eachOf } from "../../model/each.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { fitting, Room } from "../grpc/answer-size.js";
+import { AnswerBudget, fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory, canonicalPath, checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toMoveEnds, toRevision } from "../grpc/messages.js";
 import { fromPageToken, refuseToken, toPageToken } from "../grpc/page-token.js";
@@ -27,13 +27,13 @@ export const listRevisions =
     const token = fromPageToken(request.pageToken);
     if (!/^[0-9]{0,15}$/.test(token)) refuseToken();
     const size = checkPageSize(request.pageSize);
-    const room = new Room();
+    const budget = new AnswerBudget();
     const revisions: Revision[] = [];
     for await (const some of history.newest(path, Number(token), size)) {
       const messages = some.map((info) => toRevision(mutations.volumeName, info, rights));
       for (const [at, info] of some.entries())
         if (info.kind === "MOVE") Object.assign(messages[at]!, toMoveEnds(await moveEnds.of(info), rights));
-      const fit = fitting(RevisionSchema, messages, room);
+      const fit = fitting(RevisionSchema, messages, budget);
       revisions.push(...fit);
       if (fit.length < some.length) break;
     }

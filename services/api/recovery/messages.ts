@@ -9,19 +9,19 @@ import {
   RestoreState,
   StartRestoreRequestSchema,
 } from "#gen/recovery_service_pb.js";
-import { hasEnded, type Job, type JobView, RESTORES } from "../../restore/job.js";
+import { hasEnded, RESTORES, type RestoreJob, type RestoreView } from "../../restore/job.js";
 import type { Restores } from "../../restore/restores.js";
-import { fits } from "../../restore/room/refusal.js";
+import { fits } from "../../restore/space/refusal.js";
 import type { Drop, RestoreItem } from "../../restore/step.js";
 import { TYPES } from "../grpc/messages.js";
 import type { Rights } from "../grpc/rights.js";
 import { toCompletion, toJobFields, toShownError } from "../jobs.js";
 
-export const askedOf = ({ asked }: Job): v1.StartRestoreRequest =>
+export const askedOf = ({ asked }: RestoreJob): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
 
 /** What the caller may not read is left out, also in `toProgress`. */
-export async function toRestore(view: JobView, restores: Restores, rights: Rights): Promise<v1.Restore> {
+export async function toRestore(view: RestoreView, restores: Restores, rights: Rights): Promise<v1.Restore> {
   const { job } = view;
   return create(RestoreSchema, {
     restoreId: job.id,
@@ -35,7 +35,7 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
   });
 }
 
-export function toProgress(view: JobView, rights: Rights, drops: readonly Drop[] = []): v1.RestoreProgress {
+export function toProgress(view: RestoreView, rights: Rights, drops: readonly Drop[] = []): v1.RestoreProgress {
   const { progress } = view.status;
   const { room } = progress;
   const processed = (done: number, most = 0) => BigInt(hasEnded(view.status) ? done : Math.max(done, most));

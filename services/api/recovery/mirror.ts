@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { DrainingError, MirrorUnavailableError, OverloadedError } from "../../errors/index.js";
 import { MirrorRefusedError } from "../../mirror/lineage.js";
-import { type Mirror, problemOf } from "../../mirror/mirror.js";
+import { type Mirror, mirrorProblemOf } from "../../mirror/mirror.js";
 import { MirrorIncompleteError } from "../../mirror/shipper.js";
 import type { MirrorCounts } from "../../mirror/verification.js";
 import type { ApiDependencies } from "../dependencies.js";
@@ -51,7 +51,7 @@ function toMirrorError(error: unknown, signal: AbortSignal): unknown {
   if (signal.aborted || error instanceof DrainingError || error instanceof OverloadedError) return error;
   const cause =
     error instanceof MirrorRefusedError ? "refused" : error instanceof MirrorIncompleteError ? "damaged" : "failing";
-  return new MirrorUnavailableError(cause, problemOf(error));
+  return new MirrorUnavailableError(cause, mirrorProblemOf(error));
 }
 
 async function statusOf(mirror: Mirror) {

@@ -2,7 +2,7 @@ import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { BackupVersionError, PathNotFoundError } from "../../errors/index.js";
 import type { ApiDependencies } from "../dependencies.js";
-import { fitting, Room } from "../grpc/answer-size.js";
+import { AnswerBudget, fitting } from "../grpc/answer-size.js";
 import { canonicalPath, checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
 import { toRanges } from "./retention-policies.js";
@@ -43,9 +43,9 @@ export const purgeRevisions =
         snapshots: [...each.snapshots],
       }));
     // What remains matters more than what is gone.
-    const room = new Room();
-    const remaining = fitting(RemainingRevisionSchema, left, room);
-    const removed = fitting(RevisionRangeSchema, ranges, room);
+    const budget = new AnswerBudget();
+    const remaining = fitting(RemainingRevisionSchema, left, budget);
+    const removed = fitting(RevisionRangeSchema, ranges, budget);
     const hidden = purged.remaining.length - left.length;
     const names = purged.formerPaths.map((each) => (rights.mayRead(each) ? each : "a path that you may not read"));
     const former = [...new Set(names)].map(

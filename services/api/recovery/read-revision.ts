@@ -1,7 +1,7 @@
+import { rangeOf } from "../content-sender.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkPosition, checkVolume } from "../grpc/fields.js";
 import type { Handler } from "../grpc/services.js";
-import { rangeOf } from "../reading.js";
 
 export const readRevision =
   ({ volumeName, reading }: ApiDependencies): Handler<"readRevision"> =>

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { RestoreSchema, type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { yieldIfDue } from "../../model/event-loop.js";
-import { hasEnded, type Job, type JobLogEntry } from "../../restore/job.js";
+import { hasEnded, type RestoreJob, type RestoreLogEntry } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import type { ApiDependencies } from "../dependencies.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
@@ -12,7 +12,7 @@ import { toItem, toProgress, toRestore } from "./messages.js";
 
 /** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place.
  * An entry has fewer items: one bulk transaction, and the steps that were not logged before it. */
-const PLACES = 10_000;
+const POSITIONS = 10_000;
 
 /** The RPCs about restores that have been started. */
 export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Services["recovery"] => ({
@@ -35,7 +35,7 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
     const { job, status } = await restores.find(restoreId, followedBy(context));
     context.audit?.concerns([job.request.path]);
     const after = Number(cursor);
-    const from = Math.floor(after / PLACES);
+    const from = Math.floor(after / POSITIONS);
     if (hasEnded(status) && from > status.entry && !status.error)
       refuse("cursor", "must come from an event of this restore");
     for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
@@ -56,15 +56,15 @@ export const restoreHandlers = ({ volumeName, restores }: ApiDependencies): Serv
 });
 
 function* eventsOf(
-  job: Job,
-  { status, items, drops }: JobLogEntry,
+  job: RestoreJob,
+  { status, items, drops }: RestoreLogEntry,
   rights: Rights,
   notableOnly: boolean,
 ): Generator<WatchRestoreResponse> {
-  const at = (place: number, event: WatchRestoreResponse["event"]) =>
-    create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
-  for (const [place, item] of items.entries())
+  const at = (position: number, event: WatchRestoreResponse["event"]) =>
+    create(WatchRestoreResponseSchema, { cursor: String(status.entry * POSITIONS + position), event });
+  for (const [position, item] of items.entries())
     if ((!notableOnly || item.error || item.note) && rights.mayRead(item.path))
-      yield at(place, { case: "item", value: toItem(item, rights) });
-  yield at(PLACES - 1, { case: "progress", value: toProgress({ job, status }, rights, drops) });
+      yield at(position, { case: "item", value: toItem(item, rights) });
+  yield at(POSITIONS - 1, { case: "progress", value: toProgress({ job, status }, rights, drops) });
 }

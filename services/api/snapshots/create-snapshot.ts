@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
 import type { CreateSnapshotRequest } from "#gen/snapshot_service_pb.js";
 import { DrainingError } from "../../errors/index.js";
-import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
+import type { SnapshotSpec } from "../../history/snapshots/snapshots.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { waitFor } from "../../model/waiting.js";
 import { currentTask } from "../../scheduler/task.js";
@@ -24,8 +24,8 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
   async function* (request, context) {
     const { mutations, history } = dependencies;
     checkVolume(request.volume, mutations.volumeName);
-    const asked = await readWish(request, context.caller.identity);
-    const wish = { ...asked, exclude: await dependencies.schedules.withStored(asked.path, asked.exclude) };
+    const asked = await readSpec(request, context.caller.identity);
+    const spec = { ...asked, exclude: await dependencies.schedules.withStored(asked.path, asked.exclude) };
     const underLock = readLockId(request.lockId, "lock_id");
     const ofExcludes = await dependencies.excludeCheck.warningsOfText(asked.path, asked.exclude);
     mutations.enter();
@@ -35,12 +35,12 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
       snapshot: toSnapshot(made, context.rights, await suspectsFor(dependencies, context.rights)),
       warnings: [...(await linkWarnings(dependencies, made, context.rights)), ...ofExcludes],
     });
-    const earlier = await history.snapshotting.earlier(wish, permit);
+    const earlier = await history.snapshotting.earlier(spec, permit);
     if (earlier) context.audit?.repeats();
     if (earlier) return yield { ...(await shown(earlier)), replayed: true };
-    await dependencies.clientLocks.assertLasts({ underLock, identity: wish.identity }, wish.path);
-    await admitNames(history, [wish.path], context.signal);
-    const run = new SnapshotRun(dependencies, wish, permit);
+    await dependencies.clientLocks.assertLasts({ underLock, identity: spec.identity }, spec.path);
+    await admitNames(history, [spec.path], context.signal);
+    const run = new SnapshotRun(dependencies, spec, permit);
     const { progress, leftOut } = run;
     const stop = new AbortController();
     const signal = AbortSignal.any([context.signal, stop.signal]);
@@ -59,7 +59,7 @@ export const createSnapshot = (dependencies: ApiDependencies): Handler<"createSn
     }
   };
 
-async function readWish(request: CreateSnapshotRequest, identity: string): Promise<SnapshotWish> {
+async function readSpec(request: CreateSnapshotRequest, identity: string): Promise<SnapshotSpec> {
   return {
     path: canonicalDirectory(request.path),
     name: checkSnapshotName(request.name, "name"),

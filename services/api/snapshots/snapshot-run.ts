@@ -3,11 +3,11 @@ import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
 import { CallerQueues } from "../../access/caller-queues.js";
 import type { Permit } from "../../access/shares.js";
 import type { LeftOutEntry } from "../../capture/engine/difference.js";
-import type { CaptureProgress, CaptureRequest, CaptureSummary, Whole } from "../../capture/engine/outcome.js";
+import type { CaptureProgress, CaptureRequest, CaptureSummary, CompleteState } from "../../capture/engine/outcome.js";
 import { refuseGone } from "../../capture/gone.js";
 import { problemOf } from "../../capture/problems.js";
 import { PathNotFoundError } from "../../errors/index.js";
-import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
+import type { SnapshotSpec } from "../../history/snapshots/snapshots.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { ApiDependencies } from "../dependencies.js";
 
@@ -21,21 +21,21 @@ export class SnapshotRun {
   /** The first entries that the capture has left out. */
   readonly leftOut: { readonly path: string; readonly problem: string }[] = [];
   /** Set when the capture has ended. */
-  summary: (CaptureSummary & Whole) | undefined;
+  summary: (CaptureSummary & CompleteState) | undefined;
 
   constructor(
     private readonly dependencies: ApiDependencies,
-    private readonly wish: SnapshotWish,
+    private readonly spec: SnapshotSpec,
     private readonly permit: Permit,
   ) {}
 
   async run(call: Pick<CaptureRequest, "signal" | "traceId" | "underLock">): Promise<Snapshot> {
-    const { wish, progress } = this;
-    const { lookout, history, restores, past } = this.dependencies;
-    const { path, exclude, identity } = wish;
-    if (wish.hasCapture) {
+    const { spec, progress } = this;
+    const { captureGuard, history, restores, past } = this.dependencies;
+    const { path, exclude, identity } = spec;
+    if (spec.hasCapture) {
       const capture = () =>
-        lookout.capture({
+        captureGuard.capture({
           ...{ tree: path, exclude, identity, ...call },
           onProgress: (counts) => this.count(counts),
           onItem: (item) => item.state === "left out" && this.leave(item),
@@ -49,7 +49,7 @@ export class SnapshotRun {
     const left = summary
       ? { ...summary.left, unsteady: summary.unsteady.count || undefined }
       : { uncaptured: [path], leftOut: 0 };
-    return await history.snapshotting.create(wish, this.permit, left, { signal: call.signal });
+    return await history.snapshotting.create(spec, this.permit, left, { signal: call.signal });
   }
 
   private count({ seen, added, changed, deleted, bytes }: CaptureProgress): void {

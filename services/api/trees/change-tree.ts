@@ -4,13 +4,13 @@ import type { ChangeTreeRequest, TreeHeader, TreeOperation } from "#gen/tree_ser
 import type { Need } from "../../access/rpc-table.js";
 import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
 import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
-import { type LargeChange, type Load, TREE_PATHS_MAX, type Whole } from "../../model/large-change.js";
+import { type LargeChange, type Load, type SubtreeIntent, TREE_PATHS_MAX } from "../../model/large-change.js";
 import { isConditional } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import { free, spend } from "../../model/spent-buffers.js";
 import { acrossMove } from "../../redis/moves.js";
 import { pathLimitError } from "../../trees/loads.js";
-import { isFull } from "../../volume/spending.js";
+import { isFull } from "../../volume/reserve-use.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
@@ -193,7 +193,7 @@ class TreeCall {
 }
 
 /** What a change needs of all that is in its directory. */
-function needsOf(whole: Whole): Need[] {
+function needsOf(whole: SubtreeIntent): Need[] {
   const need = (action: Need["action"], path: string): Need => ({ action, path, field: "path", extent: "tree" });
   if (whole.action === "delete") return [need("delete", whole.path)];
   const copy = [need("read", whole.path), need("write", whole.target)];

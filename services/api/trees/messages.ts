@@ -5,7 +5,7 @@ import { TREE_JOBS, type TreeJobView } from "../../trees/jobs/job.js";
 import type { Rights } from "../grpc/rights.js";
 import { toCompletion, toJobFields } from "../jobs.js";
 
-export const ACTIONS = {
+export const TREE_JOB_ACTIONS = {
   move: v1.TreeJobAction.MOVE,
   delete: v1.TreeJobAction.DELETE,
   copy: v1.TreeJobAction.COPY,
@@ -17,7 +17,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
   const requestId = job.requestId || job.id;
   return create(v1.TreeJobSchema, {
     jobId: job.id,
-    request: { volume, path, action: ACTIONS[action], targetPath, merge, priority, labels, requestId },
+    request: { volume, path, action: TREE_JOB_ACTIONS[action], targetPath, merge, priority, labels, requestId },
     progress: {
       // No tree job ends so: it stops at the first entry that fails.
       state: v1.TreeJobState[state === "PARTIALLY_FAILED" ? "FAILED" : state],

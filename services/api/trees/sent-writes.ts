@@ -1,4 +1,4 @@
-import type { Sent, TreeIntent } from "../../model/large-change.js";
+import type { SentRange, TreeIntent } from "../../model/large-change.js";
 import type { Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 
@@ -9,7 +9,7 @@ const WRITES_IN_SLAB = 1_024;
 const NS = 1_000_000_000n;
 
 type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "replacesType"> &
-  Omit<Sent, "from"> & { readonly mtimeNs: bigint | undefined };
+  Omit<SentRange, "from"> & { readonly mtimeNs: bigint | undefined };
 
 /** The write of a content that was sent. Its fields are getters, so a spread does not copy them. */
 class SentWrite implements TreeIntent {
@@ -24,7 +24,7 @@ class SentWrite implements TreeIntent {
     return "WRITE";
   }
 
-  get source(): Sent {
+  get source(): SentRange {
     const { slab, at } = this;
     return {
       from: "sent",

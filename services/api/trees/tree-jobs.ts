@@ -1,6 +1,6 @@
 import { TreeJobSchema } from "#gen/tree_service_pb.js";
 import { hasEnded } from "../../jobs/job.js";
-import { treesOf } from "../../trees/jobs/job.js";
+import { treesOfJob } from "../../trees/jobs/job.js";
 import type { ApiDependencies } from "../dependencies.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume } from "../grpc/fields.js";
@@ -12,7 +12,7 @@ import { toTreeJob } from "./messages.js";
 export function treeJobHandlers({ volumeName, treeJobs }: ApiDependencies): Services["trees"] {
   const find = async (jobId: string, context: CallContext) => {
     const view = await treeJobs.find(jobId, followedBy(context));
-    context.audit?.concerns(treesOf(view.job.request));
+    context.audit?.concerns(treesOfJob(view.job.request));
     return view;
   };
   return {

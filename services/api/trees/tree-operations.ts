@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { toBinary } from "@bufbuild/protobuf";
 import { type TreeCopy, type TreeOperation, TreeOperationSchema, type TreeWrite } from "#gen/tree_service_pb.js";
 import { LimitExceededError } from "../../errors/index.js";
-import type { Load, Sent, TreeIntent, Whole } from "../../model/large-change.js";
+import type { Load, SentRange, SubtreeIntent, TreeIntent } from "../../model/large-change.js";
 import { problemOfTarget } from "../../model/link.js";
 import { type Check, isConditional, type Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
@@ -36,7 +36,7 @@ function conditionOf(given: TreeOperation["precondition"], field: string): Preco
 /** Checks the operations of a large transaction as they arrive, and collects them. */
 export class TreeOperations {
   readonly intents: TreeIntent[] = [];
-  readonly wholes: Whole[] = [];
+  readonly wholes: SubtreeIntent[] = [];
   readonly checks: Check[] = [];
   count = 0;
   /** The size of the joined contents. */
@@ -131,18 +131,18 @@ export class TreeOperations {
     }
   }
 
-  private sent({ sha256, sizeBytes: given }: TreeWrite, path: FilePath, field: string): Sent {
+  private sent({ sha256, sizeBytes: given }: TreeWrite, path: FilePath, field: string): SentRange {
     const { uploadBytesMax } = this.dependencies.limits;
     const sizeBytes = checkPosition(given, `${field}.size_bytes`);
     if (sha256.length !== SHA256_BYTES) refuse(`${field}.sha256`, `must have ${SHA256_BYTES} bytes`);
     if (sizeBytes > uploadBytesMax)
       throw new LimitExceededError({ field: path, limit: `${uploadBytesMax} bytes in one file` });
-    const sent: Sent = { from: "sent", offset: this.sizeBytes, sizeBytes, sha256 };
+    const sent: SentRange = { from: "sent", offset: this.sizeBytes, sizeBytes, sha256 };
     this.sizeBytes = checkPosition(BigInt(this.sizeBytes) + given, `${field}.size_bytes`);
     return sent;
   }
 
-  private copy(whole: Extract<Whole, { target: FilePath }>, copy: TreeCopy, field: string): void {
+  private copy(whole: Extract<SubtreeIntent, { target: FilePath }>, copy: TreeCopy, field: string): void {
     const revision = checkPosition(copy.revision, `${field}.revision`);
     const mode = checkMode(copy.mode, `${field}.mode`);
     const mtimeNs = checkUpdateTime(copy.updateTime, `${field}.update_time`);

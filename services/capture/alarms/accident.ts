@@ -4,10 +4,10 @@ import { yieldIfDue } from "../../model/event-loop.js";
 import type { Losses, Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { CaptureDependencies } from "../engine/dependencies.js";
-import { holdsFile } from "./arrivals.js";
-import { type AlarmLimits, Census } from "./census.js";
-import { isTold, mainKindsOf, totalOf } from "./rounds.js";
-import { isCreatedAfter, type Tally } from "./tally.js";
+import { type AlarmLimits, LossCounter } from "./loss-counter.js";
+import { holdsFile } from "./move-candidates.js";
+import { isReported, mainKindsOf, totalOf } from "./rounds.js";
+import { isCreatedAfter, type LossTally } from "./tally.js";
 
 /** A smaller tree may be emptied without an alarm. */
 export const EMPTIED_FILES_MIN = 10;
@@ -33,8 +33,8 @@ export interface AlarmDetails {
   readonly later?: { readonly snapshot: string; readonly lost: number } | undefined;
 }
 
-export interface Judged {
-  readonly tally: Tally;
+export interface AssessedTree {
+  readonly tally: LossTally;
   readonly isGone: boolean;
   /** Whether the walk has seen the whole tree, and no file with any bytes. */
   readonly isEmpty: boolean;
@@ -44,21 +44,21 @@ type Archive = CaptureDependencies["archive"];
 
 export async function accidentOf(
   archive: Archive,
-  { tally, isGone, isEmpty }: Judged,
+  { tally, isGone, isEmpty }: AssessedTree,
   limits: AlarmLimits,
   signal: AbortSignal | undefined,
 ): Promise<Accident | undefined> {
   const { rounds } = tally;
   const lostMin = isGone ? 1 : Math.min(limits.alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity);
-  if (tally.untold < lostMin) return undefined;
+  if (tally.unreported < lostMin) return undefined;
   const censuses = await censusesOf(archive, tally, limits, signal);
-  const isAccident = ({ lost, files, hasLostShare, directories }: Census): boolean =>
+  const isAccident = ({ lost, files, hasLostShare, directories }: LossCounter): boolean =>
     lost >= lostMin && (isGone || (isEmpty && lost === files) || hasLostShare || directories.length > 0);
-  const found = censuses.findLastIndex((each, at) => !isTold(rounds[at]!) && isAccident(each));
+  const found = censuses.findLastIndex((each, at) => !isReported(rounds[at]!) && isAccident(each));
   if (found < 0) return undefined;
   const at = beginningOf(tally, censuses, found);
   const { files, lost, deleted, evidence } = censuses[at]!;
-  const since = rounds.slice(at).filter((each, index) => index === 0 || !isTold(each));
+  const since = rounds.slice(at).filter((each, index) => index === 0 || !isReported(each));
   const good = since[0]!.snapshot;
   const last = since.at(-1)!;
   const suffix = since.findLast((each) => each.suffix)?.suffix ?? "";
@@ -73,26 +73,26 @@ export async function accidentOf(
 }
 
 /** The first round that has losses of the same kind as the accident since round `found`. */
-function beginningOf(tally: Tally, censuses: readonly Census[], found: number): number {
+function beginningOf(tally: LossTally, censuses: readonly LossCounter[], found: number): number {
   const { counts, lost, hasLostShare } = censuses[found]!;
   const kinds = mainKindsOf(hasLostShare ? counts : { ...counts, edited: 0 });
   return censuses.findIndex((census, at) => {
     if (at === found) return true;
     const round = tally.rounds[at]!;
-    const shared = isTold(round) ? mainKindsOf(round.counts).filter((kind) => kinds.includes(kind)) : kinds;
+    const shared = isReported(round) ? mainKindsOf(round.counts).filter((kind) => kinds.includes(kind)) : kinds;
     if (!shared.some((kind) => census.first[kind] > 0 || tally.repeated.has(round))) return false;
     const earlier = shared.reduce((sum, kind) => sum + census.counts[kind] - counts[kind], 0);
-    const isStray = !isTold(round) && !tally.isRecent(at) && tally.isRecent(found) && earlier <= STRAY_MAX;
+    const isStray = !isReported(round) && !tally.isRecent(at) && tally.isRecent(found) && earlier <= STRAY_MAX;
     return !isStray && census.lost - totalOf(census.first) >= HELD_SHARE_MIN * lost;
   });
 }
 
 /** For each round, its losses and the untold ones after it. One pass over the head tables reads no record. */
-async function censusesOf(archive: Archive, tally: Tally, limits: AlarmLimits, signal: AbortSignal | undefined) {
+async function censusesOf(archive: Archive, tally: LossTally, limits: AlarmLimits, signal: AbortSignal | undefined) {
   const { rounds } = tally;
   const { snapshot: newest } = rounds.at(-1)!;
   const globs = globsOf(newest);
-  const censuses = rounds.map(() => new Census(newest.path, limits));
+  const censuses = rounds.map(() => new LossCounter(newest.path, limits));
   // The snapshot of a round has packed the heads of all its losses.
   await archive.refresh();
   for await (const head of archive.headsIn(newest.path)) {
@@ -102,9 +102,9 @@ async function censusesOf(archive: Archive, tally: Tally, limits: AlarmLimits, s
     if ((!loss && !holdsFile(head)) || !(await globs.selects(head.path))) continue;
     for (const [at, census] of censuses.entries()) {
       if (loss ? loss.firstRound > at : isCreatedAfter(head, rounds[at]!.snapshot)) continue;
-      if (loss && (loss.round === at || (loss.round > at && !isTold(rounds[loss.round]!))))
+      if (loss && (loss.round === at || (loss.round > at && !isReported(rounds[loss.round]!))))
         census.add(head.path, loss, loss.round === at);
-      else if (holdsFile(head) && !(loss?.isPending && isTold(rounds[loss.round]!)))
+      else if (holdsFile(head) && !(loss?.isPending && isReported(rounds[loss.round]!)))
         census.add(head.path, undefined, false);
     }
   }

@@ -2,11 +2,11 @@ import { ulid } from "ulid";
 import { ArgumentInvalidError } from "../../errors/index.js";
 import type { History } from "../../history/history.js";
 import { isWithin } from "../../model/path.js";
-import { type Finding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
+import { type AlarmFinding, type OpenAlarm, openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { decodeSuspects, type Suspects } from "../../monitoring/incidents/suspects.js";
-import { orFromReserve, unlessFull } from "../../volume/spending.js";
+import { orFromReserve, unlessFull } from "../../volume/reserve-use.js";
 import type { LossFiles } from "../engine/loss-files.js";
 import type { Accident, AlarmDetails } from "./accident.js";
 import { noticeOf, STAYING } from "./notice.js";
@@ -35,11 +35,11 @@ export class Alarms {
   ) {}
 
   /** If the good state is that of an open alarm, the new alarm replaces it. `known` were open before the count. */
-  async open({ good, latest, details }: Accident, finding: Finding, known: readonly OpenAlarm[]): Promise<void> {
+  async open({ good, latest, details }: Accident, finding: AlarmFinding, known: readonly OpenAlarm[]): Promise<void> {
     const incident = ulid();
     const replaced = openAlarmsIn([good])[0]?.incident;
     const change = (all: readonly Snapshot[]): readonly Snapshot[] => {
-      const told = all.filter(
+      const reported = all.filter(
         ({ id, path, role }) =>
           path === good.path &&
           id >= good.id &&
@@ -47,18 +47,18 @@ export class Alarms {
       );
       // Another capture has judged the same damage.
       if (alarmsOf(all, good.path).some((id) => !known.some((each) => each.incident === id)))
-        return all.filter((each) => !told.includes(each) || each.role?.is !== "precaution");
+        return all.filter((each) => !reported.includes(each) || each.role?.is !== "precaution");
       return all.flatMap((each) => {
-        if (!told.includes(each)) return each;
+        if (!reported.includes(each)) return each;
         // The first is `good`, unless somebody has deleted that meanwhile.
-        const role = { is: "good state", incident, ...(each === told[0] && { finding }) } as const;
+        const role = { is: "good state", incident, ...(each === reported[0] && { finding }) } as const;
         return role.finding || each.id === latest.id ? { ...each, expireMs: undefined, role } : [];
       });
     };
     // The damage may have filled the volume (I20).
     await this.files.write(detailsNameOf(incident), details).catch(unlessFull);
     await orFromReserve(() => this.history.snapshotting.revise(change));
-    await this.look();
+    await this.poll();
     for (const id of alarmsOf(await this.history.snapshots(), good.path).slice(STAYING.first, -STAYING.last))
       await this.close(id);
   }
@@ -69,7 +69,7 @@ export class Alarms {
   }
 
   /** Records the incidents that are missing. Now and then it removes the files that nothing needs any more. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const open = openAlarmsIn(this.history.manifests.known.manifest.snapshots ?? []);
     for (const alarm of open) if (!this.recorded.has(alarm.incident)) await orFromReserve(() => this.record(alarm));
     this.recorded = new Set(open.map(({ incident }) => incident));
@@ -85,10 +85,10 @@ export class Alarms {
     const same = (await incidents.ledger.all())
       .map(({ incident }) => incident)
       .filter(({ alarm, resolveTimeMs }) => alarm?.snapshot === open.good.name && resolveTimeMs === undefined);
-    const isSequel = same.some(({ id }) => id !== open.incident);
-    const notice = noticeOf(history.manifests.known.manifest, open, await this.detailsOf(open.incident), isSequel);
+    const isFollowUp = same.some(({ id }) => id !== open.incident);
+    const notice = noticeOf(history.manifests.known.manifest, open, await this.detailsOf(open.incident), isFollowUp);
     if (await incidents.keep(open.incident, notice)) this.onOpened(open.incident, notice.message);
-    if (!isSequel) return;
+    if (!isFollowUp) return;
     // `open` itself may be the one that was replaced.
     const current = alarmsOf(await history.snapshots(), open.good.path);
     for (const id of [open.incident, ...same.map((each) => each.id)]) if (!current.includes(id)) await this.end(id);
@@ -140,9 +140,9 @@ export class Alarms {
       const problem = incident ? "names an incident that is no alarm, and ends by itself" : "names no incident";
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
-    const sequel = openAlarmsIn(manifest.snapshots ?? []).find(({ good }) => good.name === incident.alarm?.snapshot);
-    if (sequel && sequel.incident !== id) {
-      const problem = `names an alarm whose damage went on: check and close ${sequel.incident}, which has replaced it`;
+    const followUp = openAlarmsIn(manifest.snapshots ?? []).find(({ good }) => good.name === incident.alarm?.snapshot);
+    if (followUp && followUp.incident !== id) {
+      const problem = `names an alarm whose damage went on: check and close ${followUp.incident}, which has replaced it`;
       throw new ArgumentInvalidError({ field: "incident_id", problem });
     }
     // The marks follow from the good state, so they are stored before it goes.

@@ -4,7 +4,7 @@ import { newestState } from "../../history/snapshots/captured-states.js";
 import { capturedUntil } from "../../model/captured-state.js";
 import type { Evidence } from "../../model/damage.js";
 import { isWithin } from "../../model/path.js";
-import { cureOf, type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
+import { type OpenAlarm, openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import type { AlarmDetails } from "./accident.js";
 
 /** The open alarms of a tree that stay. Each holds snapshots, and a build that rewrites a tree opens one each day. */
@@ -27,14 +27,14 @@ export function noticeOf(
   { snapshots = [], captures }: Manifest,
   { good, finding: { timeMs, ...finding } }: OpenAlarm,
   details: AlarmDetails | undefined,
-  isSequel: boolean,
+  isFollowUp: boolean,
 ) {
   const { id, name, path } = good;
   // The snapshot is made after the damage. Of other programs' work it has what the capture before it saw.
   const seenMs = newestState(capturedUntil(captures, good.timeMs) ?? [], path)?.lastMs;
   const snapshotMs = Math.min(good.timeMs, seenMs ?? good.timeMs);
   const { files, deleted, rewritten, isGone } = finding;
-  const command = cureOf(good);
+  const command = restoreCommandOf(good);
   const evidence = details?.evidence.map((each) => ({ ...each, description: descriptionOf(each) })) ?? [];
   const earlier = openAlarmsIn(snapshots).filter((each) => each.good.id < id && isWithin(path, each.good.path));
   const later = details?.later;
@@ -45,7 +45,7 @@ export function noticeOf(
       : `Other programs have deleted ${deleted} and rewritten ${rewritten} of the ${files} files in ${tree}.`,
     ...evidence.map(({ description }) => description),
     details && rewritten > 0 && evidence.length === 0 && "The contents show no sign of encryption.",
-    isSequel && "The damage has gone on, so this alarm replaces the one before it.",
+    isFollowUp && "The damage has gone on, so this alarm replaces the one before it.",
     later && `The snapshot ${later.snapshot} has later work than the good state, but ${later.lost} of these losses.`,
     earlier.length > 0 &&
       "An earlier alarm is still open: unless its damage was undone or wanted, go back by that one.",

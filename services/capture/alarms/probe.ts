@@ -15,13 +15,13 @@ const WHOLE_BYTES_MAX = 1024 * 1024;
 /** Of a larger file, so many ranges are compared. They include its first and last bytes. */
 const RANGES = 5;
 
-export const DELETED: Damage = { kind: "deleted", evidence: [] };
+export const DELETION: Damage = { kind: "deleted", evidence: [] };
 export const EDITED: Damage = { kind: "edited", evidence: [] };
 
 export type ProbeDependencies = Pick<CaptureDependencies, "volume" | "heads"> & { readonly store: Store };
 
 /** Compares the head of a file with live files. It reads at most a MiB of each. */
-export class Probe {
+export class ContentProbe {
   private content: Promise<Content | undefined> | undefined;
   /** The first bytes of the live files that `isAt` has read. */
   private readonly samples = new Map<FilePath, Buffer>();
@@ -52,10 +52,10 @@ export class Probe {
   async damageBy(successor: FilePath): Promise<Damage> {
     const after = this.samples.get(successor);
     const before = after?.length && !hasMagic(after) && (await this.stored(0));
-    if (!after || !before) return DELETED;
+    if (!after || !before) return DELETION;
     const { kind, evidence } = damageOf(this.head.path, before, after);
     const isSuffixed = kind === "ruined" || (kind === "replaced" && successor.startsWith(this.head.path));
-    return isSuffixed ? { kind: "ruined", evidence: [...evidence, "NEW_SUFFIX"] } : DELETED;
+    return isSuffixed ? { kind: "ruined", evidence: [...evidence, "NEW_SUFFIX"] } : DELETION;
   }
 
   private async isPrefix(sample: Buffer, read: ReadRange): Promise<boolean> {

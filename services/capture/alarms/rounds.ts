@@ -12,13 +12,13 @@ export const LASTING_MS_MAX = 30 * DAY_MS;
 export const UNSCHEDULED_MS = 1.5 * DAY_MS;
 export const ROUNDS_MAX = 8;
 
-export type Counts = Record<LossKind, number>;
+export type LossCounts = Record<LossKind, number>;
 
 /** The losses that one capture has found, or several in a row. */
 export interface Round {
   /** The state before them: a precaution, or the good state of the alarm that has told them. */
   readonly snapshot: Snapshot;
-  readonly counts: Counts;
+  readonly counts: LossCounts;
   /** The sizes of the lost files, added up. */
   lostBytes: number;
   /** The most frequent new suffix. */
@@ -35,11 +35,11 @@ export interface Timing {
   readonly alarmFilesMin: number;
 }
 
-export const noCounts = (): Counts => ({ edited: 0, deleted: 0, replaced: 0, emptied: 0, ruined: 0 });
-export const totalOf = (counts: Counts): number => LOSS_KINDS.reduce((sum, kind) => sum + counts[kind], 0);
+export const noCounts = (): LossCounts => ({ edited: 0, deleted: 0, replaced: 0, emptied: 0, ruined: 0 });
+export const totalOf = (counts: LossCounts): number => LOSS_KINDS.reduce((sum, kind) => sum + counts[kind], 0);
 export const isLasting = (kind: LossKind): boolean => kind === "emptied" || kind === "ruined";
-export const hasLasting = (counts: Counts): boolean => counts.emptied + counts.ruined > 0;
-export const isTold = ({ snapshot }: Round): boolean => snapshot.role?.is === "good state";
+export const hasLasting = (counts: LossCounts): boolean => counts.emptied + counts.ruined > 0;
+export const isReported = ({ snapshot }: Round): boolean => snapshot.role?.is === "good state";
 
 /** So few losses in one capture are everyday work, unless an accident has just begun. */
 export const isFew = (count: number, { alarmFilesMin }: Timing): boolean => count < alarmFilesMin / 10;
@@ -47,7 +47,7 @@ export const isFew = (count: number, { alarmFilesMin }: Timing): boolean => coun
 export const isMany = (count: number, { alarmFilesMin }: Timing): boolean => count >= alarmFilesMin / 2;
 
 /** The kinds that make up an accident. The rest is the work beside it. */
-export const mainKindsOf = (counts: Counts): LossKind[] =>
+export const mainKindsOf = (counts: LossCounts): LossKind[] =>
   LOSS_KINDS.filter((kind) => counts[kind] > 0 && counts[kind] >= totalOf(counts) / 10);
 
 /** Until when the losses of `rounds[at]` count: those without evidence, and those with it. */
@@ -64,7 +64,7 @@ function plainEndOf(rounds: readonly Round[], at: number, timing: Timing): numbe
   const round = rounds[at]!;
   const { counts, captures, lastMs } = round;
   // After a capture without it, the damage of an alarm has ended.
-  if (isTold(round) && captures > 1) return 0;
+  if (isReported(round) && captures > 1) return 0;
   const next = rounds[at + 1];
   // The first losses of an accident count as long as those that follow them.
   const rises = (kind: LossKind): boolean =>
@@ -85,7 +85,7 @@ export function closestOf(rounds: readonly Round[], timing: Timing): number | un
   };
   return [...rounds.keys()]
     .slice(1, -1)
-    .filter((at) => !isTold(rounds[at]!) && !isTold(rounds[at - 1]!))
+    .filter((at) => !isReported(rounds[at]!) && !isReported(rounds[at - 1]!))
     .sort((left, right) => costOf(left) - costOf(right))[0];
 }
 

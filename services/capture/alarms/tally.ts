@@ -6,14 +6,14 @@ import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import { openAlarmsIn, type Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { differenceKeyOf, type LossFiles } from "../engine/loss-files.js";
-import { holdsFile } from "./arrivals.js";
-import type { Suspect } from "./fates.js";
+import type { Suspect } from "./loss-classifier.js";
+import { holdsFile } from "./move-candidates.js";
 import {
   closestOf,
   endsOf,
   isLasting,
   isMany,
-  isTold,
+  isReported,
   join,
   mainKindsOf,
   noCounts,
@@ -27,7 +27,7 @@ const NO_ROUND = 15;
 const SUFFIXES_MAX = 64;
 
 /** The loss of one file. It is stored in 48 bits. */
-export interface Loss {
+export interface FileLoss {
   readonly kind: LossKind;
   /** One bit for each of EVIDENCE_KINDS. */
   readonly evidence: number;
@@ -41,11 +41,11 @@ export interface Loss {
   readonly state: number;
 }
 
-const encoded = ({ kind, evidence, round, firstRound, isPending, digest, state }: Loss): number =>
+const encoded = ({ kind, evidence, round, firstRound, isPending, digest, state }: FileLoss): number =>
   (state * 2 ** 16 + digest) * 2 ** 16 +
   (LOSS_KINDS.indexOf(kind) | (evidence << 3) | (round << 7) | (firstRound << 11) | (Number(isPending) << 15));
 
-const decoded = (bits: number): Loss => ({
+const decoded = (bits: number): FileLoss => ({
   kind: LOSS_KINDS[bits & 7]!,
   evidence: (bits >> 3) & 15,
   round: (bits >> 7) & 15,
@@ -71,7 +71,7 @@ interface Header {
  * The files that a tree has lost lately, by the fingerprints of their paths. So a file counts once, however many
  * captures meet it. Which losses an alarm has told follows from the roles of the snapshots, so one swap decides that.
  */
-export class Tally {
+export class LossTally {
   /** Oldest first. */
   rounds: Round[] = [];
   /** Changes with each save. Empty if the tree has no file. */
@@ -93,7 +93,7 @@ export class Tally {
   ) {}
 
   static async load(files: LossFiles, tree: string, snapshots: () => Promise<readonly Snapshot[]>, timing: Timing) {
-    const tally = new Tally(files, tree, timing);
+    const tally = new LossTally(files, tree, timing);
     const found = await files.read<Header>(tallyNameOf(tree));
     if (!found) return tally;
     tally.version = found.header.version;
@@ -106,11 +106,11 @@ export class Tally {
     for (const stored of found.header.rounds) {
       tally.snapshotIds.add(stored.snapshot);
       const snapshot = all.find(({ id, role }) => id === stored.snapshot && (role?.is === "precaution" || alarmOf(id)));
-      const told = targets.findLast(
+      const reported = targets.findLast(
         (each) => each && stored.lastMs <= (alarmOf(each.snapshot.id)?.finding.timeMs ?? 0),
       );
-      if (!snapshot && told) join(told, stored);
-      targets.push(snapshot ? { ...stored, snapshot } : told);
+      if (!snapshot && reported) join(reported, stored);
+      targets.push(snapshot ? { ...stored, snapshot } : reported);
     }
     await tally.regroup(targets, (loss) => ({ ...loss, isPending: false }));
     await tally.expire();
@@ -146,7 +146,7 @@ export class Tally {
     const seen = { isPending: true, state: stateOf(suspect) };
     const earlier = this.lossAt(path, head);
     const round = earlier && this.rounds[earlier.round];
-    if (round && isTold(round)) this.repeated.add(round);
+    if (round && isReported(round)) this.repeated.add(round);
     else if (earlier?.kind === kind) {
       this.put(path, { ...earlier, ...seen });
       return;
@@ -167,7 +167,7 @@ export class Tally {
   }
 
   /** The loss at a path, unless it is too old to count, or the file is back. */
-  lossAt(path: string, head: HeadEntry): Loss | undefined {
+  lossAt(path: string, head: HeadEntry): FileLoss | undefined {
     const loss = this.find(path);
     if (!loss || !this.counts(loss)) return undefined;
     if (loss.isPending || !holdsFile(head)) return loss;
@@ -177,10 +177,11 @@ export class Tally {
   }
 
   /** How many losses count and are not told, at most. */
-  get untold(): number {
+  get unreported(): number {
     let count = 0;
     for (const [round, each] of this.rounds.entries())
-      for (const kind of isTold(each) ? [] : LOSS_KINDS) if (this.counts({ round, kind })) count += each.counts[kind];
+      for (const kind of isReported(each) ? [] : LOSS_KINDS)
+        if (this.counts({ round, kind })) count += each.counts[kind];
     return count;
   }
 
@@ -198,15 +199,15 @@ export class Tally {
   async addRound(snapshot: Snapshot): Promise<void> {
     const { fresh, timing } = this;
     const now = { lastMs: timing.nowMs, captures: 0 };
-    for (const told of this.rounds.filter(isTold))
-      if (mainKindsOf(told.counts).some((kind) => isMany(fresh.counts[kind], timing))) Object.assign(told, now);
+    for (const reported of this.rounds.filter(isReported))
+      if (mainKindsOf(reported.counts).some((kind) => isMany(fresh.counts[kind], timing))) Object.assign(reported, now);
     const [suffix = "", count = 0] = [...this.suffixes].sort((left, right) => right[1] - left[1])[0] ?? [];
     this.rounds.push({ snapshot, ...fresh, ...now, suffix: count >= fresh.counts.ruined / 4 ? suffix : "" });
     const targets: (Round | undefined)[] = [...this.rounds];
     if (targets.length > ROUNDS_MAX) {
-      const at = closestOf(this.rounds, timing) ?? this.rounds.findIndex(isTold);
+      const at = closestOf(this.rounds, timing) ?? this.rounds.findIndex(isReported);
       const round = this.rounds[at]!;
-      targets[at] = isTold(round) ? undefined : targets[at - 1];
+      targets[at] = isReported(round) ? undefined : targets[at - 1];
       if (targets[at]) join(targets[at], round);
     }
     await this.regroup(targets);
@@ -228,16 +229,16 @@ export class Tally {
     return young.length > 0 || this.size !== size;
   }
 
-  private counts({ round, kind }: Pick<Loss, "round" | "kind">): boolean {
+  private counts({ round, kind }: Pick<FileLoss, "round" | "kind">): boolean {
     return (this.ends[round]?.[isLasting(kind) ? "lastingMs" : "plainMs"] ?? 0) > this.timing.nowMs;
   }
 
-  private find(path: string): Loss | undefined {
+  private find(path: string): FileLoss | undefined {
     const bits = this.size > 0 ? this.losses.get(fingerprintOf(path)) : undefined;
     return bits === undefined ? undefined : decoded(bits);
   }
 
-  private put(path: string, loss: Loss): void {
+  private put(path: string, loss: FileLoss): void {
     this.losses.set(fingerprintOf(path), encoded(loss));
   }
 
@@ -248,7 +249,7 @@ export class Tally {
   /** Moves the losses of each round to `targets` at its index. `change` may alter or drop each loss. */
   private async regroup(
     targets: readonly (Round | undefined)[],
-    change?: (loss: Loss, key: number) => Loss | undefined,
+    change?: (loss: FileLoss, key: number) => FileLoss | undefined,
   ) {
     const distinct = (some: typeof targets): Round[] => [...new Set(some)].filter((each) => each !== undefined);
     const rounds = distinct(targets);

@@ -19,14 +19,14 @@ interface Block {
 }
 
 interface Part {
-  readonly held: Held;
+  readonly held: BufferedContent;
   readonly block: Block;
   readonly offset: number;
   readonly length: number;
 }
 
 /** A content among the blocks. */
-export interface Held {
+export interface BufferedContent {
   readonly digest: string;
   readonly sizeBytes: number;
   readonly parts: Part[];
@@ -39,18 +39,18 @@ export interface Held {
 export class Blocks {
   /** About how much memory they take. */
   sizeBytes = 0;
-  private readonly contents = new Map<string, Held>();
+  private readonly contents = new Map<string, BufferedContent>();
   private readonly waiting: Promise<unknown>[] = [];
   private open: { readonly block: Block; readonly raw: Buffer; sizeBytes: number } | undefined;
 
   constructor(private readonly work: Work) {}
 
   /** Copies the bytes, unless an equal content is there. */
-  add({ sha256, sizeBytes }: Content, bytes: Uint8Array): Held {
+  add({ sha256, sizeBytes }: Content, bytes: Uint8Array): BufferedContent {
     const digest = asKey(sha256);
     const known = this.contents.get(digest);
     if (known) return known;
-    const held: Held = { digest, sizeBytes, parts: [] };
+    const held: BufferedContent = { digest, sizeBytes, parts: [] };
     this.contents.set(digest, held);
     // A small file stays in one block, so that a read of it needs only that.
     if (this.open && 8 * sizeBytes <= CONTENTS_BYTES_MAX && this.open.sizeBytes + sizeBytes > CONTENTS_BYTES_MAX)
@@ -94,23 +94,23 @@ export class Blocks {
   }
 
   /** Writes the blocks of these contents, and returns their bodies. */
-  async writeInto(pack: NewPack, wanted: ReadonlySet<Held>): Promise<Map<Held, AddedContent>> {
+  async writeInto(pack: NewPack, wanted: ReadonlySet<BufferedContent>): Promise<Map<BufferedContent, AddedContent>> {
     const numbers = new Map<Block, number>();
-    const bodies = new Map<Held, AddedContent>();
+    const bodies = new Map<BufferedContent, AddedContent>();
     for (const held of wanted) {
-      const places: PackLocation[] = [];
+      const locations: PackLocation[] = [];
       for (const { block, offset, length } of held.parts) {
         if (!numbers.has(block)) numbers.set(block, await pack.addBlock(await this.only(block, wanted)));
-        places.push({ block: numbers.get(block)!, offset, length });
+        locations.push({ block: numbers.get(block)!, offset, length });
       }
       const { digest, sizeBytes } = held;
-      bodies.set(held, { digest, sizeBytes, chunks: places.map((place, position) => ({ position, place })) });
+      bodies.set(held, { digest, sizeBytes, chunks: locations.map((place, position) => ({ position, place })) });
     }
     return bodies;
   }
 
   /** Bytes that belong to no revision must not enter a pack: a purge would never find them. */
-  private async only({ parts, packed }: Block, wanted: ReadonlySet<Held>): Promise<Compressed> {
+  private async only({ parts, packed }: Block, wanted: ReadonlySet<BufferedContent>): Promise<Compressed> {
     const others = parts.filter(({ held }) => !wanted.has(held));
     if (others.length === 0) return await packed!;
     const raw = await this.work("decompress", await packed!);

@@ -5,18 +5,18 @@ import { forEachInSlices } from "../../model/event-loop.js";
 import { isWithin } from "../../model/path.js";
 import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
-import { isFull } from "../../volume/spending.js";
+import { isFull } from "../../volume/reserve-use.js";
 import { PATH_BYTES } from "./batch.js";
-import { Comparison } from "./comparison.js";
+import { HeadComparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import type { Difference } from "./difference.js";
+import type { CaptureDifference } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item, isProven, typeOfHead } from "./item.js";
-import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, Whole } from "./outcome.js";
+import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, CompleteState } from "./outcome.js";
 import { tripsOf } from "./pairing.js";
-import { freeBytesOf, noRoom } from "./room.js";
 import { CaptureRun } from "./run.js";
-import { Tidings } from "./tidings.js";
+import { freeBytesOf, noSpaceForCapture } from "./space.js";
+import { WatchNotifier } from "./watch-notifier.js";
 import { WholeState } from "./whole-state.js";
 
 /** An estimate remembers so many entries, about a kilobyte each. With more, a second walk is little of the work. */
@@ -28,21 +28,21 @@ const FOUND_MAX = 16_000;
  * ARGUMENT_INVALID for a glob that is refused.
  */
 export class Captures {
-  readonly tidings: Tidings;
-  readonly comparison: Comparison;
+  readonly notifier: WatchNotifier;
+  readonly comparison: HeadComparison;
   private running = 0;
 
   constructor(private readonly dependencies: CaptureDependencies) {
-    this.comparison = new Comparison(dependencies);
-    this.tidings = new Tidings(dependencies);
+    this.comparison = new HeadComparison(dependencies);
+    this.notifier = new WatchNotifier(dependencies);
   }
 
   /**
    * Records all that other programs had done to the tree before the call, but for the entries that it reports as left
    * out. Brings the volume to format 3. Throws VOLUME_FULL before the volume is full; earlier batches stay after any failure.
    */
-  async capture(request: CaptureRequest): Promise<CaptureSummary & Whole> {
-    const { dependencies, comparison, tidings } = this;
+  async capture(request: CaptureRequest): Promise<CaptureSummary & CompleteState> {
+    const { dependencies, comparison, notifier } = this;
     using _drawn = memory.draw("capture");
     this.running += 1;
     try {
@@ -50,16 +50,16 @@ export class Captures {
       await dependencies.history.upgrade(request.signal);
       await dependencies.history.tryExactTrees(request.signal);
       await comparison.notePeers();
-      await tidings.catchUp();
+      await notifier.catchUp();
       await this.retryClaims(request.tree);
       const state = new WholeState(dependencies, request);
-      const run = new CaptureRun(dependencies, comparison, state.request, tidings, () => this.running);
+      const run = new CaptureRun(dependencies, comparison, state.request, notifier, () => this.running);
       const summary = await tracedStage("capture.store", () => run.run());
       return { ...summary, ...(await tracedStage("capture.record", () => state.record(summary))) };
     } catch (error) {
-      await tidings.catchUp().catch(() => undefined);
+      await notifier.catchUp().catch(() => undefined);
       const isOwn = error instanceof VolumeFullError && error.cause === undefined;
-      throw isFull(error) && !isOwn ? noRoom(error) : (volumeError(error) ?? fromPack(error));
+      throw isFull(error) && !isOwn ? noSpaceForCapture(error) : (volumeError(error) ?? fromPack(error));
     } finally {
       this.running -= 1;
     }
@@ -74,7 +74,7 @@ export class Captures {
   }
 
   /** Where the live tree is not what its heads have left, in the byte order of the paths. It stores nothing. */
-  async *differences(scope: CaptureScope & { readonly withUnchanged?: boolean }): AsyncGenerator<Difference> {
+  async *differences(scope: CaptureScope & { readonly withUnchanged?: boolean }): AsyncGenerator<CaptureDifference> {
     const { dependencies, comparison } = this;
     const examining = { signal: scope.signal };
     const examine = async (items: Item[]): Promise<Item[]> => {
@@ -85,8 +85,8 @@ export class Captures {
     for await (const items of examined(tripsOf(dependencies, comparison.scanner, scope), examine))
       for (const item of items) {
         if (!scope.withUnchanged && (item.verdict === "same" || item.verdict === "touched")) continue;
-        const isChanging = item.verdict === "left out" && item.looked?.is === "changing" && item.walked?.stat;
-        const found = differenceOf(isChanging ? { ...item, verdict: "differs", looked: undefined } : item);
+        const isChanging = item.verdict === "left out" && item.probed?.is === "changing" && item.walked?.stat;
+        const found = differenceOf(isChanging ? { ...item, verdict: "differs", probed: undefined } : item);
         if (found?.state === "changed" && (isChanging || item.head?.isUnsteady)) yield { ...found, isUnsteady: true };
         else if (found) yield found;
       }
@@ -109,7 +109,8 @@ export class Captures {
 
   private async scan(scope: CaptureScope, see: ((item: Item) => void) | undefined): Promise<CaptureEstimate> {
     const { dependencies } = this;
-    let [entries, sizeBytes] = [0, 0];
+    let entries = 0;
+    let sizeBytes = 0;
     // An upgrade would come between this walk and the capture, and move the heads.
     let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
     for await (const items of this.walk(scope)) {

@@ -6,7 +6,7 @@ import { linkContent } from "../../model/link.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { timeAfter } from "../../storage/protocol/clock.js";
-import type { Entry, Missing } from "../../volume/scan/scanner.js";
+import type { Missing, ScannedEntry } from "../../volume/scan/scanner.js";
 import type { Item } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import type { Walked } from "./walk.js";
@@ -16,9 +16,9 @@ const NO_BYTES = new Uint8Array();
 const TICK_NS = 10_000_000n;
 
 /** What an entry holds; undefined for a directory. The body of a file has its bytes, if the look has brought them. */
-export function contentOf({ looked, hardLink }: Item): Content | undefined {
-  if (looked?.is !== "entry") return undefined;
-  const { stat, extended, sha256, bytes, isUnsteady } = looked;
+export function contentOf({ probed, hardLink }: Item): Content | undefined {
+  if (probed?.is !== "entry") return undefined;
+  const { stat, extended, sha256, bytes, isUnsteady } = probed;
   if (stat.type === "directory") return undefined;
   const { sizeBytes, owner } = stat;
   if (!sha256) return linkContent(bytes as Uint8Array, owner, extended);
@@ -34,10 +34,10 @@ export function contentOf({ looked, hardLink }: Item): Content | undefined {
 }
 
 /** For an item that differs. */
-export function changeOf(item: Item, epoch: number, content: Content | undefined): PathChange {
+export function capturedChangeOf(item: Item, epoch: number, content: Content | undefined): PathChange {
   const { path, head } = item;
-  const looked = item.looked as Entry | Missing;
-  const entry = looked.is === "entry" ? looked : undefined;
+  const probed = item.probed as ScannedEntry | Missing;
+  const entry = probed.is === "entry" ? probed : undefined;
   const gone = head?.type === "directory" ? "REMOVE_DIRECTORY" : "DELETE";
   const baseRevision = head?.revision ?? 0;
   return {
@@ -57,7 +57,7 @@ export function changeOf(item: Item, epoch: number, content: Content | undefined
     directoryMode: entry?.rights ? entry.stat.mode : 0,
     directoryRights: entry?.rights,
     captured: {
-      sinceMs: sinceMsOf(item, looked),
+      sinceMs: sinceMsOf(item, probed),
       ctimeNs: provingCtimeNs(item),
       ...(item.isMinor && { isMinor: true }),
     },
@@ -65,14 +65,14 @@ export function changeOf(item: Item, epoch: number, content: Content | undefined
 }
 
 /** The change time by which a later look knows the entry; 0 if that proves nothing. */
-export function provingCtimeNs({ looked, isSettled }: Item): bigint {
-  const ctimeNs = looked?.is === "entry" && isSettled ? looked.stat.ctimeNs : 0n;
+export function provingCtimeNs({ probed, isSettled }: Item): bigint {
+  const ctimeNs = probed?.is === "entry" && isSettled ? probed.stat.ctimeNs : 0n;
   return BigInt.asIntN(64, ctimeNs) === ctimeNs ? ctimeNs : 0n;
 }
 
 /** Since when the path has certainly been as it was found; 0 if that is not known. */
-function sinceMsOf({ head, walked }: Item, looked: Entry | Missing): number {
-  const ownNs = looked.is === "entry" ? looked.stat.ctimeNs : looked.sinceNs;
+function sinceMsOf({ head, walked }: Item, probed: ScannedEntry | Missing): number {
+  const ownNs = probed.is === "entry" ? probed.stat.ctimeNs : probed.sinceNs;
   const arrivedNs = arrivalNs(walked?.parent);
   const sinceMs = Math.max(Number(ownNs / 1_000_000n), Number(arrivedNs / 1_000_000n));
   if (!head) return Math.max(0, sinceMs);
@@ -94,7 +94,7 @@ function arrivalNs(directory: Walked | undefined): bigint {
 }
 
 /** It has no request id: a capture that is repeated finds nothing to do. */
-export function recordOf(
+export function captureRecordOf(
   operation: OperationId,
   { identity = "", labels = {}, mark: traceId = "" }: CaptureRequest,
   nowMs: number,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { hotAmong } from "../../history/coordination/offer.js";
+import { hotAmong } from "../../history/coordination/reservation.js";
 import { entryOf } from "../../history/heads/entry.js";
 import { claimAt } from "../../history/manifest/tree-claim.js";
 import { BATCH } from "../../model/batches.js";
@@ -14,12 +14,12 @@ import { membersOf, statMember, touchMember } from "../../storage/journal/member
 import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
 import { identityOf } from "../../storage/protocol/incarnation.js";
 import { scannerOf } from "../../volume/scan/call-scanner.js";
+import { missing, readConsistently } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
-import type { Entry, Looked, Scanner, Wanted } from "../../volume/scan/scanner.js";
-import { missing, readSteadily } from "../../volume/scan/steady-read.js";
+import type { ProbeRequest, ProbeResult, ScannedEntry, Scanner } from "../../volume/scan/scanner.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { leftOutBy } from "./difference.js";
-import { type Item, isProven, leaveUnpublished, needsNoLook, typeOfHead } from "./item.js";
+import { type Item, isProven, leaveUnpublished, needsNoProbe, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
 /** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
@@ -42,7 +42,7 @@ export interface Examining {
 }
 
 /** Decides whether live entries are what their heads have left. */
-export class Comparison {
+export class HeadComparison {
   readonly scanner: Scanner;
   /** A replica of version 0.4.0 runs, which drops system attributes from the records that it packs. */
   private hasOlderPeer = false;
@@ -67,8 +67,8 @@ export class Comparison {
     for (const item of open) item.isHot ||= claimAt(manifest, item.path)?.state === "committed";
     await this.readHeads(open);
     const unpublished = this.unpublishedAmong(open);
-    await this.look(open, examining);
-    await this.lookBehindCaches(open, examining);
+    await this.probe(open, examining);
+    await this.probeUncached(open, examining);
     for (const item of unpublished)
       if (item.verdict === "differs")
         leaveUnpublished(item, this.dependencies.batons.cold.claims?.obstacleOf(item.head!.operation));
@@ -97,8 +97,8 @@ export class Comparison {
   }
 
   /** Gives an item its verdict by a later look. */
-  async judgeBy(item: Item, looked: Looked, settledNs: bigint, examining: Examining): Promise<void> {
-    if (this.judge(item, looked, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
+  async judgeBy(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Promise<void> {
+    if (this.judge(item, probed, settledNs, examining) === "open") await this.compare(item, settledNs, examining);
   }
 
   /** Whether it stores hard links, new times and files that keep changing. */
@@ -113,10 +113,10 @@ export class Comparison {
     return ((await statMember(volume, incarnation.id))?.ctimeNs ?? 0n) - TICK_NS[volume.kind];
   }
 
-  private judge(item: Item, looked: Looked, settledNs: bigint, examining: Examining): Item["verdict"] {
-    const verdict = judge(item, looked, settledNs, this.isExact(examining));
+  private judge(item: Item, probed: ProbeResult, settledNs: bigint, examining: Examining): Item["verdict"] {
+    const verdict = judge(item, probed, settledNs, this.isExact(examining));
     // Without a change time in its head, each capture checks that the record still has the attributes.
-    if (this.hasOlderPeer && looked.is === "entry" && hasAnyXattr((looked.rights ?? looked.extended).systemXattrs))
+    if (this.hasOlderPeer && probed.is === "entry" && hasAnyXattr((probed.rights ?? probed.extended).systemXattrs))
       item.isSettled = false;
     return verdict;
   }
@@ -152,15 +152,15 @@ export class Comparison {
     const head = found ?? (await this.dependencies.revisions.head(item.path));
     item.record = head;
     item.head = head && entryOf(onlyPath(head.record, item.path));
-    if (needsNoLook(item.head, item.walked?.stat) && !item.looked) item.verdict = "same";
+    if (needsNoProbe(item.head, item.walked?.stat) && !item.probed) item.verdict = "same";
   }
 
-  private async look(items: readonly Item[], examining: Examining): Promise<void> {
+  private async probe(items: readonly Item[], examining: Examining): Promise<void> {
     const open = items.filter(({ verdict }) => verdict === "open");
     if (open.length === 0) return;
     examining.signal?.throwIfAborted();
     const settledNs = examining.bytesMax === undefined ? ALL_SETTLED : await this.settledNs();
-    const looked = await this.scanner.look(
+    const probed = await this.scanner.probe(
       open.map((item) => wantedOf(item, examining)),
       settledNs,
     );
@@ -168,15 +168,15 @@ export class Comparison {
     const oldNames = new OldNames(volume);
     const doubtful: Item[] = [];
     for (const [at, item] of open.entries()) {
-      const isOldName = !item.walked && looked[at]?.is === "entry" && (await oldNames.has(item.path));
-      if (this.judge(item, isOldName ? await missing(volume, item.path) : looked[at]!, settledNs, examining) === "open")
+      const isOldName = !item.walked && probed[at]?.is === "entry" && (await oldNames.has(item.path));
+      if (this.judge(item, isOldName ? await missing(volume, item.path) : probed[at]!, settledNs, examining) === "open")
         doubtful.push(item);
     }
     await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
   }
 
   /** A network volume may show for a while what was there before a recent head. That must not become its successor. */
-  private async lookBehindCaches(items: readonly Item[], examining: Examining): Promise<void> {
+  private async probeUncached(items: readonly Item[], examining: Examining): Promise<void> {
     const { volume, heads, limits } = this.dependencies;
     if (volume.kind === "local") return;
     const doubtful: Item[] = [];
@@ -184,19 +184,19 @@ export class Comparison {
     for (const item of items) {
       const leftMs = (item.head?.timeMs ?? 0) + limits.baseSettleMs - Date.now();
       const head = item.verdict === "differs" && leftMs > 0 && (await this.recordOf(item));
-      if (!head || !(await heads.isFromBefore(head, item.looked?.is === "entry" ? item.looked.stat : undefined)))
+      if (!head || !(await heads.isFromBefore(head, item.probed?.is === "entry" ? item.probed.stat : undefined)))
         continue;
       item.verdict = "open";
       doubtful.push(item);
       waitMs = Math.max(waitMs, Math.min(leftMs, limits.baseSettleMs));
     }
     if (doubtful.length > 0) await sleep(waitMs, undefined, { signal: examining.signal });
-    await this.look(doubtful, examining);
+    await this.probe(doubtful, examining);
   }
 
   /** For an entry that has the type and the size of its head. */
   private async compare(item: Item, settledNs: bigint, examining: Examining): Promise<void> {
-    const entry = item.looked as Entry;
+    const entry = item.probed as ScannedEntry;
     // A record that is lost protects nothing, so the entry gets a new revision.
     const head = await this.recordOf(item);
     item.verdict = "differs";
@@ -206,15 +206,18 @@ export class Comparison {
       // Of a large file, the copy tells whether the bytes are new, too.
       item.isMinor = isCompared;
       // The same bytes are as steady as they were.
-      if (isCompared) item.looked = { ...entry, isUnsteady: head.change.content?.isUnsteady };
+      if (isCompared) item.probed = { ...entry, isUnsteady: head.change.content?.isUnsteady };
     } else if (isProven(item.head, entry.stat)) item.verdict = item.head?.mayLackXattrs ? "touched" : "same";
     else if (isCompared) item.verdict = "touched";
     else if (isTrusted(item, examining) || (item.isHot && this.dependencies.heads.hasSeen(head, entry.stat)))
       item.verdict = "same";
     else {
       const reading = { reads: (sizeBytes: number) => sizeBytes === entry.stat.sizeBytes, settledNs, refreshes: false };
-      const looked = await readSteadily(this.dependencies.volume, item.path, { ...reading, signal: examining.signal });
-      await this.judgeBy(item, looked, settledNs, examining);
+      const probed = await readConsistently(this.dependencies.volume, item.path, {
+        ...reading,
+        signal: examining.signal,
+      });
+      await this.judgeBy(item, probed, settledNs, examining);
     }
   }
 
@@ -222,7 +225,7 @@ export class Comparison {
    * Whether a change has the time, the hard links and all system attributes of an entry. A file that has lost its other
    * names needs no revision.
    */
-  private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: Entry): boolean {
+  private hasDetailsOf(change: PathChange, { hardLink }: Item, { stat, rights, extended }: ScannedEntry): boolean {
     const { content, directoryRights, mtimeNs, captured } = change;
     if (!recordsAllOf(content ?? directoryRights, rights ?? extended)) return false;
     const slackNs = content && !captured && this.dependencies.volume.kind === "network" ? NETWORK_SKEW_NS : 0n;
@@ -238,7 +241,7 @@ export class Comparison {
   }
 }
 
-function wantedOf(item: Item, examining: Examining): Wanted {
+function wantedOf(item: Item, examining: Examining): ProbeRequest {
   const { path, head, walked } = item;
   const isKnown = head?.wasChanging || isProven(head, walked?.stat) || isTrusted(item, examining);
   const digestAt = head?.type === "file" && !isKnown ? head.sizeBytes : -1;
@@ -247,28 +250,28 @@ function wantedOf(item: Item, examining: Examining): Wanted {
 }
 
 /** A comparison that stores nothing cannot remember what it has read. So it takes a large file as the service left it. */
-function isTrusted({ head, walked, looked }: Item, { bytesMax }: Examining): boolean {
-  const stat = looked?.is === "entry" ? looked.stat : walked?.stat;
+function isTrusted({ head, walked, probed }: Item, { bytesMax }: Examining): boolean {
+  const stat = probed?.is === "entry" ? probed.stat : walked?.stat;
   if (bytesMax !== undefined || head?.ctimeNs !== 0n || !stat || stat.sizeBytes < TRUSTED_BYTES_MIN) return false;
   const sinceMs = Number(stat.ctimeNs / 1_000_000n) - head.timeMs;
   return head.inode === stat.inode && head.mtimeNs === stat.mtimeNs && Math.abs(sinceMs) <= PUBLISHED_MS_MAX;
 }
 
 /** Notes a look, and what follows from it without the record of the head. */
-function judge(item: Item, looked: Looked, settledNs: bigint, isExact: boolean): Item["verdict"] {
+function judge(item: Item, probed: ProbeResult, settledNs: bigint, isExact: boolean): Item["verdict"] {
   const { head } = item;
-  item.looked = looked;
+  item.probed = probed;
   item.isMinor = false;
-  if (looked.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
+  if (probed.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
   // The walk reports it, since it cannot be listed either.
-  else if (looked.is === "unreadable" && looked.code === "EACCES" && item.walked?.stat?.type === "directory")
+  else if (probed.is === "unreadable" && probed.code === "EACCES" && item.walked?.stat?.type === "directory")
     item.verdict = "same";
-  else if (looked.is !== "entry") {
+  else if (probed.is !== "entry") {
     item.verdict = "left out";
-    item.leftOut = leftOutBy(looked, item.path, item.key);
+    item.leftOut = leftOutBy(probed, item.path, item.key);
   } else {
-    const { stat, sha256 } = looked;
-    item.isSettled = stat.ctimeNs < settledNs && !looked.isUnsteady;
+    const { stat, sha256 } = probed;
+    item.isSettled = stat.ctimeNs < settledNs && !probed.isUnsteady;
     item.hardLink = isExact ? hardLinkOf(stat)?.hardLink : undefined;
     // Even with the same bytes, a file that has come to rest gets a revision without the mark.
     const isAlike =
@@ -276,12 +279,12 @@ function judge(item: Item, looked: Looked, settledNs: bigint, isExact: boolean):
       !head.wasChanging &&
       typeOfHead(head) === stat.type &&
       (stat.type !== "file" || (head.sizeBytes === stat.sizeBytes && (!sha256 || sameBytes(sha256, head.sha256))));
-    item.verdict = needsNoLook(head, stat) ? "same" : isAlike ? "open" : "differs";
+    item.verdict = needsNoProbe(head, stat) ? "same" : isAlike ? "open" : "differs";
   }
   return item.verdict;
 }
 
-function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange, entry: Entry): boolean {
+function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange, entry: ScannedEntry): boolean {
   const { stat, rights, extended, bytes } = entry;
   if (!content)
     return stat.mode === directoryMode && !!rights && !!directoryRights && sameDirectoryRights(rights, directoryRights);

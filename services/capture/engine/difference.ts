@@ -1,5 +1,5 @@
 import type { FilePath } from "../../model/path.js";
-import type { Obstacle } from "../../volume/scan/scanner.js";
+import type { ScanObstacle } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
 
 /** How a path differs from its newest revision. */
@@ -42,7 +42,7 @@ export interface LeftOutEntry {
   readonly position: string;
 }
 
-export type Difference = PathDifference | LeftOutEntry;
+export type CaptureDifference = PathDifference | LeftOutEntry;
 
 const WHY = {
   mount: "is a mount point, or lies below one",
@@ -51,7 +51,7 @@ const WHY = {
   changing: "changed each time while it was read",
 };
 
-export function leftOutBy({ is, code }: Obstacle, path: string, position: string): LeftOutEntry {
+export function leftOutBy({ is, code }: ScanObstacle, path: string, position: string): LeftOutEntry {
   const cause = code === "ERANGE" ? "it has more than 64 KiB of extended attributes" : `the volume answers ${code}`;
   return {
     state: "left out",

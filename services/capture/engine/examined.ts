@@ -10,12 +10,12 @@ export async function* examined<Trip, Result>(
   bytesOf: (trip: Trip) => number = () => 0,
 ): AsyncGenerator<Result> {
   const ahead: { readonly result: Promise<Result>; readonly sizeBytes: number }[] = [];
-  const lacksRoom = (sizeBytes: number): boolean =>
+  const lacksSpace = (sizeBytes: number): boolean =>
     ahead.length > 0 && ahead.reduce((sum, each) => sum + each.sizeBytes, sizeBytes) > AHEAD_BYTES_MAX;
   try {
     for await (const trip of trips) {
       const sizeBytes = bytesOf(trip);
-      while (lacksRoom(sizeBytes)) yield await ahead.shift()!.result;
+      while (lacksSpace(sizeBytes)) yield await ahead.shift()!.result;
       const result = examine(trip);
       // Its turn reports a failure.
       result.catch(() => undefined);

@@ -4,9 +4,9 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import type { Looked } from "../../volume/scan/scanner.js";
+import type { ProbeResult } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
-import type { Difference, LeftOutEntry } from "./difference.js";
+import type { CaptureDifference, LeftOutEntry } from "./difference.js";
 import type { Walked } from "./walk.js";
 
 /**
@@ -18,21 +18,21 @@ import type { Walked } from "./walk.js";
  *     differs     it needs a revision. With `isMinor` only for its time, hard links or unrecorded attributes
  *     left out    it cannot be read
  */
-export type Verdict = "open" | "same" | "touched" | "differs" | "left out";
+export type ItemVerdict = "open" | "same" | "touched" | "differs" | "left out";
 
 export interface Item {
   readonly key: string;
   readonly path: FilePath;
   /** Undefined if no listing had the name. */
   readonly walked: Walked | undefined;
-  verdict: Verdict;
-  /** Always read before `looked`, so the live state is no older than this head. */
+  verdict: ItemVerdict;
+  /** Always read before `probed`, so the live state is no older than this head. */
   head: HeadEntry | undefined;
   /** The record of `head`, if that was needed. */
   record?: Head | undefined;
   /** Whether the head tables may be behind. The baton then names the head. */
   isHot: boolean;
-  looked?: Looked | undefined;
+  probed?: ProbeResult | undefined;
   /** Whether every change since the look gives the entry a later change time. */
   isSettled?: boolean;
   isMinor?: boolean;
@@ -67,7 +67,7 @@ const mayLackDetails = (head: HeadEntry, { type, links, mtimeNs }: Stat): boolea
     : type === "file" && links > 1 && !head.isLinked;
 
 /** Whether the head tables prove that an entry needs no revision. */
-export const needsNoLook = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
+export const needsNoProbe = (head: HeadEntry | undefined, stat: Stat | undefined): boolean =>
   isProven(head, stat) && !head!.mayLackXattrs && !mayLackDetails(head!, stat!);
 
 /** A huge sparse file is worth its digest if it has a history, or is the very path of the capture. */
@@ -95,12 +95,12 @@ export function differenceOf({
   walked,
   verdict,
   head,
-  looked,
+  probed,
   leftOut,
   isMinor,
-}: Item): Difference | undefined {
+}: Item): CaptureDifference | undefined {
   if (verdict === "left out") return leftOut;
-  const stat = looked ? (looked.is === "entry" ? looked.stat : undefined) : walked?.stat;
+  const stat = probed ? (probed.is === "entry" ? probed.stat : undefined) : walked?.stat;
   const before = typeOfHead(head);
   const type = stat?.type ?? before;
   if (!type || type === "other") return undefined;
@@ -108,7 +108,7 @@ export function differenceOf({
   const sizeBytes = type === "directory" ? 0 : (stat?.sizeBytes ?? head?.sizeBytes ?? 0);
   const state = verdict === "differs" && !isMinor ? differs : "unchanged";
   if (state === "unchanged" && !stat) return undefined;
-  const isUnsteady = state !== "unchanged" && looked?.is === "entry" && looked.isUnsteady;
+  const isUnsteady = state !== "unchanged" && probed?.is === "entry" && probed.isUnsteady;
   return {
     state,
     path,

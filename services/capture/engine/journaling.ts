@@ -8,20 +8,20 @@ import { isFinished } from "../../storage/protocol/baton.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { inHistory } from "../../volume/history-root.js";
 import { appendWithHoles, dataIn } from "../../volume/holes.js";
+import { readConsistently } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
-import { readSteadily } from "../../volume/scan/steady-read.js";
 import type { Name } from "../../volume/volume.js";
 import { inlineBytesOf } from "../../write/pipeline/backup.js";
 import type { LockedOperation } from "../../write/pipeline/locked-operation.js";
 import type { Plan } from "../../write/pipeline/plan.js";
 import { PATH_BYTES } from "./batch.js";
-import { changeOf, contentOf, recordOf } from "./changes.js";
-import type { Comparison, Examining } from "./comparison.js";
+import { capturedChangeOf, captureRecordOf, contentOf } from "./changes.js";
+import type { Examining, HeadComparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { type Item, leaveOut, leaveUnpublished, mayLeaveSparse } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
-import { assertRoom } from "./room.js";
+import { assertSpace } from "./space.js";
 
 /** The paths of one operation. Their writers wait for it. */
 const PATHS_MAX = 64;
@@ -34,11 +34,11 @@ const LOCK_WAIT_MS = 3_000;
 /** A call at work, such as a sync, ends by itself. Behind one the wait is doubled up to this, for 13 minutes in all. */
 const LOCK_WAIT_MS_MAX = 384_000;
 /** A capture asks for room again when it has copied half of what was left, or this much. */
-const ROOM_LOOK_BYTES = 32 * 1024 * 1024;
+const SPACE_CHECK_BYTES = 32 * 1024 * 1024;
 const NO_PRECONDITION = { etag: undefined, ifRevision: undefined };
 
-const recordBytesOf = ({ looked }: Item): number =>
-  PATH_BYTES + ((looked?.is === "entry" && looked.bytes?.length) || 0);
+const recordBytesOf = ({ probed }: Item): number =>
+  PATH_BYTES + ((probed?.is === "entry" && probed.bytes?.length) || 0);
 const firstWaitMsOf = (items: readonly Item[]): number => (items.length > 1 || items[0]?.isMinor ? 0 : LOCK_WAIT_MS);
 
 /** A file that is too large for a record, copied before any lease is taken. */
@@ -57,7 +57,7 @@ export class Journaling {
 
   constructor(
     private readonly dependencies: CaptureDependencies,
-    private readonly comparison: Comparison,
+    private readonly comparison: HeadComparison,
     private readonly request: CaptureRequest,
   ) {}
 
@@ -80,7 +80,7 @@ export class Journaling {
         // Its bytes and its rights are protected.
         if (item.isMinor && item.verdict === "left out") item.verdict = "same";
         onDone(item);
-        item.looked = undefined;
+        item.probed = undefined;
         item.record = undefined;
       }
     }
@@ -99,7 +99,7 @@ export class Journaling {
       const differing = items.filter(({ verdict }) => verdict === "differs");
       if (differing.length === 0) return [];
       const recordBytes = differing.reduce((sum, item) => sum + recordBytesOf(item), 0);
-      await assertRoom(volume, recordBytes, differing[0]!.path);
+      await assertSpace(volume, recordBytes, differing[0]!.path);
       // A replay leaves these paths alone, so earlier changes of theirs must need none.
       await volume.syncAll();
       return await this.recordAll(differing);
@@ -112,7 +112,7 @@ export class Journaling {
   private async noteBatons(items: readonly Item[]): Promise<void> {
     this.restingEpochs.clear();
     await eachOf(items, PARALLEL, async (item) => {
-      const baton = await this.dependencies.batons.look(item.path);
+      const baton = await this.dependencies.batons.probe(item.path);
       if (baton && isFinished(baton)) this.restingEpochs.set(item, baton.epoch);
     });
   }
@@ -120,10 +120,10 @@ export class Journaling {
   /** Copies a file that differs and is too large for a record, or that has changed during each read. */
   private async copy(item: Item, paths: number, examining: Examining): Promise<void> {
     const { volume, store, incarnation } = this.dependencies;
-    const { looked, path, verdict } = item;
-    const takesUnsteady = this.comparison.isExact(examining);
-    const isLarge = verdict === "differs" && looked?.is === "entry" && looked.stat.type === "file" && !looked.bytes;
-    if (!isLarge && !(takesUnsteady && verdict === "left out" && looked?.is === "changing")) return;
+    const { probed, path, verdict } = item;
+    const allowsFuzzyRead = this.comparison.isExact(examining);
+    const isLarge = verdict === "differs" && probed?.is === "entry" && probed.stat.type === "file" && !probed.bytes;
+    if (!isLarge && !(allowsFuzzyRead && verdict === "left out" && probed?.is === "changing")) return;
     // If this replica dies here, the end of its incarnation removes the file.
     const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));
     await using file = await volume.create(name);
@@ -134,13 +134,14 @@ export class Journaling {
       // A file with holes may need far less than its size.
       const dataBytes = [...dataIn(bytes, position)].reduce((sum, [from, to]) => sum + to - from, 0);
       grantedBytes -= dataBytes;
-      if (grantedBytes < 0) grantedBytes = Math.min(ROOM_LOOK_BYTES, (await assertRoom(volume, dataBytes, path)) / 2);
+      if (grantedBytes < 0)
+        grantedBytes = Math.min(SPACE_CHECK_BYTES, (await assertSpace(volume, dataBytes, path)) / 2);
       await appendWithHoles(file, bytes, position);
     };
     const settledNs = await this.comparison.settledNs();
     const { signal, tree } = this.request;
-    const reading = { reads: () => true, sink, settledNs, refreshes: false, takesUnsteady, signal };
-    const copied = await readSteadily(volume, path, { ...reading, leavesSparse: mayLeaveSparse(item, tree) });
+    const reading = { reads: () => true, sink, settledNs, refreshes: false, allowsFuzzyRead, signal };
+    const copied = await readConsistently(volume, path, { ...reading, leavesSparse: mayLeaveSparse(item, tree) });
     await this.comparison.judgeBy(item, copied, settledNs, examining);
     if (item.verdict !== "differs" || copied.is !== "entry" || !copied.sha256) return;
     await file.sync();
@@ -203,11 +204,11 @@ export class Journaling {
         for (const each of await stages.backup.chainNotIndexed(path, head, plan, known))
           notIndexed.push(onlyPath(each, path));
         item.head &&= { ...item.head, revision: head?.change.revision ?? 0 };
-        changes.push(changeOf(item, epoch, await this.contentOf(item, locked, changes.length)));
+        changes.push(capturedChangeOf(item, epoch, await this.contentOf(item, locked, changes.length)));
       }
       locked.assertHeld();
       if (changes.length === 0) return await attempt.stop("nothing to capture").then(() => outdated);
-      record = recordOf(attempt.operation, this.request, await clock.nowMs(), items, changes);
+      record = captureRecordOf(attempt.operation, this.request, await clock.nowMs(), items, changes);
       notIndexed.sort(byTime);
       locked.announcement = announcer.begin([...notIndexed, record]);
       locked.announcement.journaled(await attempt.journal(record));
@@ -228,15 +229,15 @@ export class Journaling {
    */
   private async followsHead(item: Item, epoch: number): Promise<boolean> {
     const { volume } = this.dependencies;
-    const { path, head, looked } = item;
+    const { path, head, probed } = item;
     if (head && this.restingEpochs.get(item) === epoch - 1) return true;
-    if (looked?.is === "missing" && (await new OldNames(volume).has(path))) return true;
-    const now = await readSteadily(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
-    if (looked?.is !== "entry" || now.is !== "entry") return looked?.is === now.is;
+    if (probed?.is === "missing" && (await new OldNames(volume).has(path))) return true;
+    const now = await readConsistently(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
+    if (probed?.is !== "entry" || now.is !== "entry") return probed?.is === now.is;
     // A path without a head may have had a file of the service when it was read, and have been purged since. The head's own
     // file cannot be older than the head, so another program may go on writing into it. But its second name may be a staged one.
-    const mayChange = !head || (head.inode === looked.stat.inode && !item.isMinor);
-    return mayChange ? now.stat.inode === looked.stat.inode : isUnchanged(looked.stat, now.stat);
+    const mayChange = !head || (head.inode === probed.stat.inode && !item.isMinor);
+    return mayChange ? now.stat.inode === probed.stat.inode : isUnchanged(probed.stat, now.stat);
   }
 
   private async contentOf(item: Item, { attempt }: LockedOperation, part: number): Promise<Content | undefined> {

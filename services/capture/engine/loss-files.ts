@@ -4,7 +4,7 @@ import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { FINGERPRINTS_MAX, Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 

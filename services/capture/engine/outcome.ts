@@ -4,7 +4,7 @@ import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { UnsteadyFiles } from "../../model/unsteady-files.js";
-import type { Difference } from "./difference.js";
+import type { CaptureDifference } from "./difference.js";
 import type { Item } from "./item.js";
 
 export interface CaptureScope {
@@ -31,15 +31,15 @@ export interface CaptureRequest extends CaptureScope {
   /** A lock of the caller. Without it, hot paths and large files below that lock are left out as "locked". */
   readonly underLock?: LeaseId | undefined;
   /** From an estimate of the same scope, in the place of a walk. The capture uses it up. */
-  readonly found?: Found | undefined;
+  readonly found?: WalkResult | undefined;
   /** From such an estimate, too. */
   readonly hasContents?: boolean | undefined;
   /** May change the verdict of an entry. It is called before the entry is examined, and again afterwards. */
-  readonly screen?: ((item: Item) => void) | undefined;
+  readonly filter?: ((item: Item) => void) | undefined;
   /** Called after each batch, and at least every few seconds. The capture waits for it. */
   readonly onProgress?: ((progress: CaptureProgress) => unknown) | undefined;
   /** Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`. */
-  readonly onItem?: ((item: Difference) => void) | undefined;
+  readonly onItem?: ((item: CaptureDifference) => void) | undefined;
 }
 
 /** The counts of one call, from its `after` on. */
@@ -58,7 +58,7 @@ export interface CaptureProgress {
 }
 
 /** The state that a capture has seen, once it has come to its end. */
-export interface Whole {
+export interface CompleteState {
   readonly left: Lacking;
   /** Names that state as a point. */
   readonly timeMs: number;
@@ -73,7 +73,7 @@ export interface CaptureSummary extends CaptureProgress {
 }
 
 /** What a walk has found. A capture that takes it records what was done before that walk began. */
-export interface Found {
+export interface WalkResult {
   /** The entries that the head tables do not prove unchanged. */
   readonly items: Item[];
   readonly unchanged: number;
@@ -81,7 +81,7 @@ export interface Found {
 
 export interface CaptureEstimate {
   /** Undefined if too much differs. */
-  readonly found?: Found | undefined;
+  readonly found?: WalkResult | undefined;
   /** The entries that may need a revision. */
   readonly entries: number;
   /** Whether any of those is a file with bytes. If not, no deleted file can have a new name that needs its bytes. */

@@ -2,16 +2,16 @@
 
 import { isUtf8 } from "node:buffer";
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import { keyOf } from "../../history/heads/entry.js";
+import { headKeyOf } from "../../history/heads/entry.js";
 import { Throttle } from "../../history/packs/throttle.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import { TreeGlobs } from "../../read/query/tree-globs.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { OldNames } from "../../volume/scan/old-names.js";
-import { LOOK_BYTES_MAX, type Scanner } from "../../volume/scan/scanner.js";
+import { PROBE_BYTES_MAX, type Scanner } from "../../volume/scan/scanner.js";
 import { NotPlainError, type Stat } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, needsNoLook, typeOfHead } from "./item.js";
+import { type Item, needsNoProbe, typeOfHead } from "./item.js";
 import type { CaptureScope } from "./outcome.js";
 import { type Passed, Walk, type Walked } from "./walk.js";
 
@@ -92,7 +92,7 @@ function itemOf({ key, path }: Known | Walked, walked: Walked | undefined, known
   const { head, isHot = false } = known ?? {};
   const stat = walked?.stat;
   if (walked && head?.type === "directory") walked.isKnown = head.inode === stat?.inode || head.inode === 0n;
-  return { key, path, walked, head, isHot, verdict: !isHot && needsNoLook(head, stat) ? "same" : "open" };
+  return { key, path, walked, head, isHot, verdict: !isHot && needsNoProbe(head, stat) ? "same" : "open" };
 }
 
 const passedOver = ({ key, leftOut }: Passed): Item => ({
@@ -106,10 +106,10 @@ const passedOver = ({ key, leftOut }: Passed): Item => ({
 });
 
 const bytesOf = ({ verdict, walked }: Item): number =>
-  verdict === "open" ? Math.min(LOOK_BYTES_MAX, walked?.stat?.sizeBytes ?? 0) : 0;
+  verdict === "open" ? Math.min(PROBE_BYTES_MAX, walked?.stat?.sizeBytes ?? 0) : 0;
 
 /** The most that the look at a trip brings. */
-export const lookBytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + bytesOf(item), 0);
+export const probeBytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + bytesOf(item), 0);
 
 class Trip {
   private items: Item[] = [];
@@ -137,9 +137,12 @@ class Trip {
 /** The attributes of the tree itself. Throws for one that is not there and has no history. */
 async function topOf({ volume }: CaptureDependencies, scanner: Scanner, tree: FilePath | "", hasHistory: boolean) {
   if (tree === "") return await volume.peek("." as FilePath).catch((): Stat | undefined => undefined);
-  const [looked] = await scanner.look([{ path: tree, bytesMax: -1, digestAt: -1, sizeBytes: 0, hasHistory: true }], 0n);
-  if (looked?.is === "entry") return looked.stat;
-  if (looked?.is !== "missing" || hasHistory) return undefined;
+  const [probed] = await scanner.probe(
+    [{ path: tree, bytesMax: -1, digestAt: -1, sizeBytes: 0, hasHistory: true }],
+    0n,
+  );
+  if (probed?.is === "entry") return probed.stat;
+  if (probed?.is !== "missing" || hasHistory) return undefined;
   const error = await volume.peek(tree).catch((error: unknown) => error);
   throw error instanceof NotPlainError
     ? new PathNotPlainError({ path: tree, what: error.what })
@@ -155,14 +158,14 @@ export async function* knownOf(
   // The journals come first: what leaves them meanwhile is in the head tables then.
   const hot = (await journals.unpacked.paths())
     .filter((path) => isWithin(path, tree))
-    .map((path) => ({ key: keyOf(path), path, head: undefined, isHot: true }))
+    .map((path) => ({ key: headKeyOf(path), path, head: undefined, isHot: true }))
     .filter(({ key }) => key > afterKey)
     .sort((left, right) => (left.key < right.key ? 1 : -1));
   await archive.refresh();
   const bytes = Buffer.from(afterKey, "latin1");
   const after = isUtf8(bytes) ? bytes.toString() : afterKey.replace(/[\x80-\xff].*/s, "");
   for await (const head of archive.headsIn(tree, after)) {
-    const key = keyOf(head.path);
+    const key = headKeyOf(head.path);
     if (key <= afterKey) continue;
     while (hot.length > 0 && hot.at(-1)!.key < key) yield hot.pop()!;
     yield { key, path: head.path, head, isHot: hot.at(-1)?.key === key && hot.pop() !== undefined };

@@ -2,19 +2,19 @@ import { packBytesOf } from "../../history/compaction/step-size.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import { UnsteadyFiles } from "../../model/unsteady-files.js";
 import { annotateStage, tracedStage } from "../../monitoring/telemetry/stage-span.js";
-import { LOOK_BYTES_MAX } from "../../volume/scan/scanner.js";
-import { Batch, PATHS_MAX } from "./batch.js";
-import type { Comparison } from "./comparison.js";
+import { PROBE_BYTES_MAX } from "../../volume/scan/scanner.js";
+import { CaptureBatch, PATHS_MAX } from "./batch.js";
+import { ColdCommit } from "./cold-commit.js";
+import type { HeadComparison } from "./comparison.js";
+import { DeltaBases } from "./delta-bases.js";
 import type { CaptureDependencies } from "./dependencies.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item } from "./item.js";
 import { Journaling } from "./journaling.js";
-import { Lenders } from "./lenders.js";
-import { Offering } from "./offering.js";
 import type { CaptureRequest, CaptureSummary } from "./outcome.js";
-import { inTrips, lookBytesOf, tripsOf } from "./pairing.js";
-import { assertRoom } from "./room.js";
-import type { Tidings } from "./tidings.js";
+import { inTrips, probeBytesOf, tripsOf } from "./pairing.js";
+import { assertSpace } from "./space.js";
+import type { WatchNotifier } from "./watch-notifier.js";
 
 /** The compressed contents of the batches that the captures of one replica are filling. As much is being committed. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -26,7 +26,7 @@ const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged
 
 /** Frees the buffers in which a scanner has brought the files of `items`. */
 function bytesOf(items: readonly Item[]): Disposable {
-  const views = items.flatMap(({ looked }) => (looked?.is === "entry" && looked.sha256 && looked.bytes) || []);
+  const views = items.flatMap(({ probed }) => (probed?.is === "entry" && probed.sha256 && probed.bytes) || []);
   return { [Symbol.dispose]: () => views.forEach(freeBuffer) };
 }
 
@@ -35,19 +35,19 @@ export class CaptureRun {
   private readonly counts = { unchanged: 0, added: 0, changed: 0, deleted: 0, leftOut: 0, bytes: 0 };
   private readonly unsteady = new UnsteadyFiles();
   private position: string;
-  private readonly offering: Offering;
+  private readonly coldCommit: ColdCommit;
   private readonly journaling: Journaling;
 
   constructor(
     private readonly dependencies: CaptureDependencies,
-    private readonly comparison: Comparison,
+    private readonly comparison: HeadComparison,
     private readonly request: CaptureRequest,
-    tidings: Tidings,
+    notifier: WatchNotifier,
     /** How many captures this replica is running. */
     private readonly running: () => number,
   ) {
     this.position = request.after ?? "";
-    this.offering = new Offering(dependencies, request, tidings);
+    this.coldCommit = new ColdCommit(dependencies, request, notifier);
     this.journaling = new Journaling(dependencies, comparison, request);
   }
 
@@ -57,14 +57,14 @@ export class CaptureRun {
     const isLimited = !archive.allows("exactTrees");
     // Retention must be able to write each pack anew within the reserve (I20).
     const packBytesMax = packBytesOf(reserve) / 2;
-    const examining = { bytesMax: Math.min(LOOK_BYTES_MAX, packBytesMax), signal: request.signal };
+    const examining = { bytesMax: Math.min(PROBE_BYTES_MAX, packBytesMax), signal: request.signal };
     const ownBytesMax = Math.min(OWN_BYTES_MAX, packBytesMax);
-    await using lenders = new Lenders(dependencies, comparison, request, examining, ownBytesMax);
+    await using deltaBases = new DeltaBases(dependencies, comparison, request, examining, ownBytesMax);
     const examine = async (items: Item[]) => {
       const { erasures } = (await archive.manifests.current()).manifest;
-      for (const item of items) request.screen?.(item);
+      for (const item of items) request.filter?.(item);
       await comparison.examine(items, examining);
-      for (const item of items) request.screen?.(item);
+      for (const item of items) request.filter?.(item);
       return { items, erasures };
     };
     const isForOlder = !dependencies.archive.allows("exactTrees");
@@ -74,24 +74,24 @@ export class CaptureRun {
     const trips = examined(
       found ? inTrips(found.items) : tripsOf(dependencies, comparison.scanner, request, isForOlder),
       examine,
-      lookBytesOf,
+      probeBytesOf,
     );
-    let batch: Batch | undefined;
+    let batch: CaptureBatch | undefined;
     let committing: Promise<void> = Promise.resolve();
     try {
       for await (const { items, erasures } of trips) {
         using _bytes = bytesOf(items);
         for (const item of items) {
-          batch ??= new Batch(archive.packs.work, erasures);
-          batch.add(item, item.verdict === "differs" ? await lenders.of(item) : undefined);
+          batch ??= new CaptureBatch(archive.packs.work, erasures);
+          batch.add(item, item.verdict === "differs" ? await deltaBases.of(item) : undefined);
           if (item.verdict === "differs") await batch.blocks.drain();
           else if (item !== items.at(-1)) continue;
           const bytesMax = Math.min(BATCH_BYTES_MAX / this.running(), packBytesMax);
           const isLate = performance.now() - batch.beganMs > BATCH_MS_MAX;
-          if (batch.paths < PATHS_MAX && batch.sizeBytes < bytesMax && batch.lentBytes < ownBytesMax && !isLate)
+          if (batch.paths < PATHS_MAX && batch.sizeBytes < bytesMax && batch.deltaFileBytes < ownBytesMax && !isLate)
             continue;
           await committing;
-          committing = this.commit(batch, lenders);
+          committing = this.commit(batch, deltaBases);
           // The next batch, or the end, reports a failure.
           committing.catch(() => undefined);
           batch = undefined;
@@ -100,24 +100,24 @@ export class CaptureRun {
     } finally {
       await committing;
     }
-    if (batch) await this.commit(batch, lenders);
+    if (batch) await this.commit(batch, deltaBases);
     return { ...this.progress(), unsteady: this.unsteady, isLimited };
   }
 
-  private commit(batch: Batch, lenders: Lenders): Promise<void> {
+  private commit(batch: CaptureBatch, deltaBases: DeltaBases): Promise<void> {
     // A batch that fails may have stored some of its files.
     const report = () => this.request.onProgress?.(this.progress());
-    return tracedStage("capture.commit", () => this.commitBatch(batch, lenders).finally(report));
+    return tracedStage("capture.commit", () => this.commitBatch(batch, deltaBases).finally(report));
   }
 
-  private async commitBatch(batch: Batch, lenders: Lenders): Promise<void> {
+  private async commitBatch(batch: CaptureBatch, deltaBases: DeltaBases): Promise<void> {
     annotateStage({ "safefile.paths": batch.paths });
-    const [first] = batch.offered;
+    const [first] = batch.coldItems;
     batch.blocks.end();
     await batch.blocks.drain(0);
-    if (first) await assertRoom(this.dependencies.volume, batch.sizeBytes, first.item.path);
-    const outdated = await this.offering.commit(batch, this.count, (record) => lenders.twins.note(record));
-    for (const { lent } of batch.offered) if (lent) await lenders.release(lent);
+    if (first) await assertSpace(this.dependencies.volume, batch.sizeBytes, first.item.path);
+    const outdated = await this.coldCommit.commit(batch, this.count, (record) => deltaBases.dedupSearch.note(record));
+    for (const { asDelta } of batch.coldItems) if (asDelta) await deltaBases.release(asDelta);
     await batch.blocks.free();
     const rest = [...batch.journaled, ...outdated].sort((left, right) => (left.key < right.key ? -1 : 1));
     await this.journaling.commit(rest, this.count);

@@ -5,13 +5,13 @@ import { readHandle } from "../../storage/objects/store.js";
 import { inHistory } from "../../volume/history-root.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { assertRoom } from "./room.js";
+import { assertSpace } from "./space.js";
 
 /** It writes to its file when so much waits in memory. */
 const HELD_BYTES_MAX = 2 * 1024 * 1024;
 
 /** The new bytes of a file that borrows, until a pack has them. The live file cannot be read twice. */
-export class Spool implements AsyncDisposable {
+export class DeltaSpool implements AsyncDisposable {
   sizeBytes = 0;
   private held: Uint8Array[] = [];
   private file: { readonly name: Name; readonly handle: Handle } | undefined;
@@ -30,7 +30,7 @@ export class Spool implements AsyncDisposable {
     this.sizeBytes += bytes.length;
     if (this.sizeBytes - this.writtenBytes < HELD_BYTES_MAX) return;
     const all = Buffer.concat(this.held.splice(0));
-    await assertRoom(volume, all.length, this.path);
+    await assertSpace(volume, all.length, this.path);
     if (!this.file) {
       // If this replica dies here, the end of its incarnation removes the file.
       const name = volume.control(inHistory(volume, `fenced/${incarnation.nextOperation()}.capture`));

@@ -1,7 +1,13 @@
-import { keyOf } from "../../history/heads/entry.js";
+import { headKeyOf } from "../../history/heads/entry.js";
 import { baseNameOf, type FilePath, isReserved, needsExactTrees, problemOfPath } from "../../model/path.js";
 import type { TreeGlobs } from "../../read/query/tree-globs.js";
-import { type Listed, type Obstacle, type Scanner, STATS_MAX, textOf } from "../../volume/scan/scanner.js";
+import {
+  type ListedDirectory,
+  type Scanner,
+  type ScanObstacle,
+  STATS_MAX,
+  textOfSpelling,
+} from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
 import type { LeftOutEntry } from "./difference.js";
 import { leftOutBy } from "./difference.js";
@@ -53,7 +59,7 @@ export class Walk {
 
   /** `stat` is that of `tree`; undefined if that is not known. */
   async *of(tree: FilePath | "", stat: Stat | undefined): AsyncGenerator<(Walked | Passed)[]> {
-    const entry = { key: keyOf(tree), path: tree as FilePath, stat, parent: undefined };
+    const entry = { key: headKeyOf(tree), path: tree as FilePath, stat, parent: undefined };
     if (entry.key > this.afterKey) this.run.push(entry);
     if (!stat || stat.type === "directory") yield* this.below({ key: tree && `${entry.key}/`, entry });
     yield this.run;
@@ -98,7 +104,10 @@ export class Walk {
     return (!stat || stat.type === "directory") && `${key}0` > this.afterKey;
   }
 
-  private async *entriesOf({ key, entry: parent }: Pending, listed: Listed): AsyncGenerator<(Walked | Passed)[]> {
+  private async *entriesOf(
+    { key, entry: parent }: Pending,
+    listed: ListedDirectory,
+  ): AsyncGenerator<(Walked | Passed)[]> {
     const prefix = parent.path && `${parent.path}/`;
     for (let at = 0; at < listed.names.length; ) {
       const isFirst = at === 0;
@@ -112,7 +121,7 @@ export class Walk {
       const stats = isFirst ? listed.stats : await this.scanner.stats(parent.path, names);
       const entries: (Walked | Passed)[] = [];
       for (const [index, name] of names.entries()) {
-        const path = (prefix + textOf(name)) as FilePath;
+        const path = (prefix + textOfSpelling(name)) as FilePath;
         const problem = problemOfPath(path) ?? (this.isForOlder && needsExactTrees(path) ? TOO_NEW : undefined);
         if (problem === undefined) entries.push({ key: key + name, path, stat: stats[index], parent });
         else if (await this.globs.selects(path)) entries.push(unnamed(key + name, path, problem));
@@ -122,10 +131,10 @@ export class Walk {
   }
 
   /** The look at an entry without attributes reports that entry. */
-  private blocked({ key, entry }: Pending, obstacle: Obstacle): Passed {
-    const isTold =
+  private blocked({ key, entry }: Pending, obstacle: ScanObstacle): Passed {
+    const isReported =
       (!entry.stat && entry.path !== "") || obstacle.is === "mount" || (key !== "" && key <= this.afterKey);
-    return { key, leftOut: isTold ? undefined : leftOutBy(obstacle, `${entry.path}/`, key) };
+    return { key, leftOut: isReported ? undefined : leftOutBy(obstacle, `${entry.path}/`, key) };
   }
 }
 

@@ -1,13 +1,13 @@
 import { ulid, ulidToUUID } from "ulid";
-import { joined, newestState, withState } from "../../history/snapshots/captured-states.js";
+import { mergeUncaptured, newestState, withState } from "../../history/snapshots/captured-states.js";
 import { Uncaptured } from "../../history/snapshots/uncaptured.js";
 import type { Lacking } from "../../model/captured-state.js";
 import type { OperationRecord } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import { problemOf } from "../problems.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import type { Difference } from "./difference.js";
-import type { CaptureProgress, CaptureRequest, Whole } from "./outcome.js";
+import type { CaptureDifference } from "./difference.js";
+import type { CaptureProgress, CaptureRequest, CompleteState } from "./outcome.js";
 
 /** Follows one capture, and notes in the manifest that it was complete (docs/internals/captured-states.md). */
 export class WholeState {
@@ -39,7 +39,7 @@ export class WholeState {
   }
 
   /** Call it when the capture has come to its end. */
-  async record({ added, changed, deleted }: CaptureProgress): Promise<Whole> {
+  async record({ added, changed, deleted }: CaptureProgress): Promise<CompleteState> {
     const { archive, clock } = this.dependencies;
     const { recorded, logged } = this;
     const { tree: path, exclude = [], after } = this.request;
@@ -54,7 +54,7 @@ export class WholeState {
       const { captures = [] } = now;
       // A purge may have forgotten live paths that this capture had found unchanged. It has named them there.
       const purged = now.erasures === this.erasures ? undefined : newestState(captures, path)?.uncaptured;
-      whole.left = purged?.length ? { ...own, uncaptured: joined(own.uncaptured, purged) } : own;
+      whole.left = purged?.length ? { ...own, uncaptured: mergeUncaptured(own.uncaptured, purged) } : own;
       return { ...now, captures: withState(captures, { path, exclude }, { ...whole.left, ...state }, !recorded) };
     });
     return whole;
@@ -68,7 +68,7 @@ export class WholeState {
     if (isLogged && timeMs >= (this.logged?.timeMs ?? timeMs)) this.logged = { operation, timeMs };
   }
 
-  private leave(item: Difference): void {
+  private leave(item: CaptureDifference): void {
     if (item.state !== "left out" || problemOf(item).isSkipped) return;
     this.leftOut += 1;
     this.uncaptured.add(item.path.replace(/\/$/, ""));

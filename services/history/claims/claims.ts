@@ -9,7 +9,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { remedyOf } from "../../storage/protocol/remedy.js";
 import { blankRecord, UnpublishedError } from "../../storage/protocol/unpublished.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Manifests } from "../manifest/manifests.js";
 import {
@@ -23,8 +23,8 @@ import {
 } from "../manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Archive } from "../store/archive.js";
-import { ObstacleError, Publication } from "./publication.js";
-import { PlanLostError, workplaceOf } from "./workplace.js";
+import { ObstacleError, TreePublication } from "./publication.js";
+import { PlanLostError, workDirOf } from "./work-dir.js";
 
 /** Made in the workplace by a publisher that meets an obstacle. It tells other replicas that the transaction is not just slow. */
 const OBSTRUCTED = "obstructed";
@@ -107,11 +107,12 @@ export class Claims implements TreeClaims {
     const claim = claimOf((await this.manifests.durable()).manifest, operation);
     if (claim?.state !== "committed" || !claim.pages) return;
     const { pages } = claim;
-    const [met, startMs] = [this.obstacles.get(operation), performance.now()];
+    const met = this.obstacles.get(operation);
+    const startMs = performance.now();
     if (met && startMs < met.untilMs) throw met.error;
     const onDoubt = (error: DoubtError): void => this.archive.onDamage(error);
     const run = () =>
-      new Publication(this.volume, operation, pages, onDoubt, onSteps).run().catch(async (error: unknown) => {
+      new TreePublication(this.volume, operation, pages, onDoubt, onSteps).run().catch(async (error: unknown) => {
         throw error instanceof ObstacleError ? await this.unpublished(operation, error) : error;
       });
     try {
@@ -137,7 +138,7 @@ export class Claims implements TreeClaims {
     const untilMs = isCheap ? 0 : performance.now() + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs);
     this.obstacles.set(operation, { error, untilMs });
     // Without the mark, this replica still reports the obstacle.
-    await volume.makeDirectory(volume.control(`${workplaceOf(operation)}/${OBSTRUCTED}`)).catch(() => undefined);
+    await volume.makeDirectory(volume.control(`${workDirOf(operation)}/${OBSTRUCTED}`)).catch(() => undefined);
   }
 
   /** What this replica's last try to publish the transaction has met. */
@@ -152,7 +153,7 @@ export class Claims implements TreeClaims {
     const left: UnpublishedError[] = [];
     for (const { operation, state } of manifest.claims ?? []) {
       if (state !== "committed") continue;
-      if (!obstacles.has(operation) && !(await volume.stat(volume.control(`${workplaceOf(operation)}/${OBSTRUCTED}`))))
+      if (!obstacles.has(operation) && !(await volume.stat(volume.control(`${workDirOf(operation)}/${OBSTRUCTED}`))))
         continue;
       await this.finish(operation).catch((error: unknown) => {
         if (!(error instanceof UnpublishedError)) throw error;
@@ -193,7 +194,7 @@ export class Claims implements TreeClaims {
   private async giveUp(operation: OperationId, { message }: PlanLostError): Promise<void> {
     // Durable before the claim ends, after which only this note tells the transaction from a published one.
     await orFromReserve(() => noteFound(this.volume, givenUpName(operation)));
-    const kept = await keepFound(this.volume, workplaceOf(operation));
+    const kept = await keepFound(this.volume, workDirOf(operation));
     const rest = kept ? ` What was not published yet is in .safefile/${kept}.` : "";
     const advice = restoreAdvice(operation);
     this.archive.onDamage(
@@ -212,7 +213,7 @@ export class Claims implements TreeClaims {
   private async end(claim: TreeClaim): Promise<void> {
     const { operation } = claim;
     const isAnnounced = await Promise.all(this.published.emit(claim)).then(
-      (told) => told.length > 0,
+      (reported) => reported.length > 0,
       () => false,
     );
     await this.manifests.update((now) => {
@@ -223,7 +224,7 @@ export class Claims implements TreeClaims {
       return withClaim({ ...now, generation }, operation, isAnnounced ? undefined : { ...claim, state: "published" });
     });
     // The next sweep removes what stays.
-    await removeTree(this.volume, workplaceOf(operation)).catch(() => undefined);
+    await removeTree(this.volume, workDirOf(operation)).catch(() => undefined);
   }
 
   /**
@@ -238,7 +239,7 @@ export class Claims implements TreeClaims {
       for (const name of (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [])
         if (isPackOf(operation, name) && !counting.has(name) && name.startsWith("draft.") === isDraft)
           await removeTree(volume, `${PACKS_DIRECTORY}/${name}`);
-    await removeTree(volume, workplaceOf(operation));
+    await removeTree(volume, workDirOf(operation));
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     await this.manifests.update((now) => (claimOf(now, operation) ? withClaim(now, operation) : undefined));
   }

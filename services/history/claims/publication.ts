@@ -17,18 +17,18 @@ import {
 } from "../../volume/volume.js";
 import type { Pages } from "../manifest/tree-claim.js";
 import {
-  type Arrival,
   isAsSeen,
-  type Phase,
+  type MoveTarget,
+  type ObservedEntry,
   PlanLostError,
+  type PlanPhase,
+  type PlanSteps,
   type Rename,
-  readPage,
-  type Seen,
-  type Steps,
+  readPlanPage,
   seenOf,
   wasOf,
-  workplaceOf,
-} from "./workplace.js";
+  workDirOf,
+} from "./work-dir.js";
 
 const PARALLEL = 32;
 /** Other programs, or other publishers, may change a name between a look and the rename. */
@@ -52,7 +52,7 @@ export class ObstacleError extends Error {
  * Makes the live paths show a committed large transaction, durably. Any number of replicas may do that at once, be killed,
  * and begin again: each step renames into or out of a directory that goes when its phase is over.
  */
-export class Publication {
+export class TreePublication {
   private readonly home: string;
   private readonly failures = new Map<FilePath, unknown>();
 
@@ -63,7 +63,7 @@ export class Publication {
     private readonly onDoubt: (error: DoubtError) => void,
     private readonly onSteps: (count: number) => void = () => undefined,
   ) {
-    this.home = workplaceOf(operation);
+    this.home = workDirOf(operation);
   }
 
   /** Throws ObstacleError or PlanLostError. */
@@ -107,15 +107,15 @@ export class Publication {
   }
 
   /** No path waits for the obstacle of another, but the next phase does. */
-  private async eachStep<Each extends Phase>(
+  private async eachStep<Each extends PlanPhase>(
     phase: Each,
     parallel: number,
-    take: (step: Steps[Each]) => Promise<void>,
+    take: (step: PlanSteps[Each]) => Promise<void>,
     /** Takes what it can in bulk, and returns the other steps. */
-    rest = async (steps: Steps[Each][]) => steps,
+    rest = async (steps: PlanSteps[Each][]) => steps,
   ) {
     for (let page = 0; page < this.pages[phase]; page++) {
-      const steps = await readPage(this.volume, this.operation, phase, page);
+      const steps = await readPlanPage(this.volume, this.operation, phase, page);
       // A directory goes only when all before it have gone.
       const { first = [], last = [] } = Object.groupBy(steps, ([, , seen]) =>
         seen === "directory" && phase !== "put" ? "last" : "first",
@@ -172,7 +172,7 @@ export class Publication {
   }
 
   /** What is at `path`; a cache of a network volume may show something else than `seen`. Throws as `Volume.find` does. */
-  private async find(path: FilePath, seen: Seen) {
+  private async find(path: FilePath, seen: ObservedEntry) {
     const found = await unless(["ENOENT"], this.volume.find(path));
     if (this.volume.kind === "local" || (found?.stat ? isAsSeen(found.stat, seen) : found && seen === "")) return found;
     await found?.live[Symbol.asyncDispose]();
@@ -181,7 +181,7 @@ export class Publication {
   }
 
   /** Gives a staged entry its live path. A staged directory brings all that is in it. */
-  private async place(staged: string, path: FilePath, seen: Seen): Promise<void> {
+  private async place(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     const source = volume.control(staged);
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -220,7 +220,7 @@ export class Publication {
   }
 
   /** Another writer has made the directory meanwhile, so the entries go there one by one. */
-  private async merge(staged: string, path: FilePath, seen: Seen): Promise<void> {
+  private async merge(staged: string, path: FilePath, seen: ObservedEntry): Promise<void> {
     const { volume } = this;
     for (const name of (await volume.list(volume.control(staged))) ?? [])
       await this.place(`${staged}/${name}`, `${path}/${name}` as FilePath, seen);
@@ -277,7 +277,7 @@ export class Publication {
   }
 
   /** Gives an entry that moves, and was `seen` at its source, its new path (storage/protocol/moved-files.ts). */
-  private async deliver(taken: Name, seen: Seen, [path, copy]: Arrival): Promise<void> {
+  private async deliver(taken: Name, seen: ObservedEntry, [path, copy]: MoveTarget): Promise<void> {
     const { volume } = this;
     const own = await volume.stat(taken);
     if (!own || own.type === "directory") return;

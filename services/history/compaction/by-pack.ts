@@ -1,9 +1,9 @@
 import type { Items } from "../../model/sequences.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
-import type { Expired } from "../retention/retention.js";
+import type { ExpiredChange } from "../retention/retention.js";
 
 /** A list of changes for each pack, by the pack's name. The pack with the newest change comes first. */
-export async function byPack<Change extends Expired>(
+export async function byPack<Change extends ExpiredChange>(
   spill: Spill,
   changes: Items<Change>,
 ): Promise<Map<string, SpillList<Change>>> {

@@ -10,25 +10,25 @@ import type { Scanned } from "../../storage/journal/scans.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { isClosed } from "../coordination/members.js";
+import { bytesToPack, NewDeltas } from "../deltas/new-deltas.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { bytesToPack, NewLoans } from "../loans/new-loans.js";
 import type { Manifest, PackedJournal } from "../manifest/manifest.js";
 import { changeIn } from "../packs/packed-change.js";
-import { withCarried } from "../retention/carrying.js";
+import { withCarried } from "../retention/policy-moves.js";
 import { assertStillExpired } from "../retention/retention.js";
 import { expiredUnpacked } from "../retention/unpacked.js";
 import { Layouts } from "../store/layouts.js";
 import { hasObjects, objectToLeave } from "../writers/loose.js";
 import { headAfter, headsOf } from "../writers/new-heads.js";
 import { gapOf, idOf, NewPack, successorOf } from "../writers/new-pack.js";
-import { Cuts } from "./cut.js";
-import { Intake, type Portion, stopAt, type Target } from "./intake.js";
+import { ClosedCuts } from "./closed-cuts.js";
+import { CommitStatus, type KnownRecords } from "./commit-status.js";
+import { CompactionInput, type PackingTarget, type Portion, stopAt } from "./input.js";
 import { withLostBases } from "./lost-ends.js";
-import { ReadAhead } from "./read-ahead.js";
-import { keepUnrecorded } from "./remains.js";
+import { keepUnrecorded } from "./quarantine.js";
+import { ObjectReadAhead } from "./read-ahead.js";
 import { liveCopyOf } from "./salvage.js";
-import type { Run } from "./steps.js";
-import { type Known, Verdicts } from "./verdicts.js";
+import type { CompactionRun } from "./steps.js";
 
 type Recorded = Extract<Scanned, { type: "operation" }>;
 type Heads = ReadonlyMap<FilePath, HeadEntry>;
@@ -46,31 +46,31 @@ interface Batch {
  * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
  */
 export class Compaction {
-  private readonly cuts: Cuts;
-  private readonly verdicts: Verdicts;
+  private readonly cuts: ClosedCuts;
+  private readonly commitStatus: CommitStatus;
   /** The journals that have waited for a base since the last batch that got on. */
   private readonly stalled = new Set<IncarnationId>();
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly targets: Set<Target>,
-    private readonly run: Run,
+    private readonly targets: Set<PackingTarget>,
+    private readonly run: CompactionRun,
   ) {
-    this.cuts = new Cuts(dependencies.journals);
-    this.verdicts = new Verdicts(dependencies, run.signal);
+    this.cuts = new ClosedCuts(dependencies.journals);
+    this.commitStatus = new CommitStatus(dependencies, run.signal);
   }
 
-  static async begin(dependencies: HistoryDependencies, run: Run) {
+  static async begin(dependencies: HistoryDependencies, run: CompactionRun) {
     const { volume, checkpoints, archive } = dependencies;
-    const targets = new Set<Target>();
+    const targets = new Set<PackingTarget>();
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
       const isLast = await isClosed(volume, incarnation);
       const checkpoint = await checkpoints.read(incarnation);
       const mark = archive.markOf(incarnation);
       // A snapshot waits for a manifest that ends at its instant. On a full volume it has to try again instead.
       const end = checkpoint?.instant;
-      const isAtInstant = end && end.id === archive.manifests.known.manifest.instant?.id && !run.steps.isTight;
-      if (isAtInstant && end.sequence < checkpoint.at.sequence) {
+      const isAtCut = end && end.id === archive.manifests.known.manifest.instant?.id && !run.steps.isTight;
+      if (isAtCut && end.sequence < checkpoint.at.sequence) {
         if (end.sequence > (mark?.at.sequence ?? 0))
           targets.add({ incarnation, sequence: end.sequence, at: checkpoint.at, isLast: false });
         continue;
@@ -94,12 +94,12 @@ export class Compaction {
     const batch: Batch = { committed: [], marks: {}, before: new Map() };
     for (const target of this.targets) if (manifest.journals[target.incarnation]?.isOver) this.targets.delete(target);
     const read = [...this.targets];
-    const share = memory.hasRoom("compaction") ? 1 : 1 / 4;
+    const share = memory.hasSpace("compaction") ? 1 : 1 / 4;
     using _drawn = memory.draw("compaction", share);
-    const portions = await new Intake(this.dependencies, this.run, share).read(read, manifest);
+    const portions = await new CompactionInput(this.dependencies, this.run, share).read(read, manifest);
     const all = portions.flatMap(({ frames }) => frames.flatMap((each) => ("record" in each ? each.record : [])));
     const known = new Map(all.map((record) => [record.operation, record]));
-    await this.verdicts.prepare(known);
+    await this.commitStatus.prepare(known);
     for (const portion of portions) if (!(await this.take(portion, known, batch))) this.targets.delete(portion.target);
     const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
     const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.run.throttle);
@@ -112,14 +112,14 @@ export class Compaction {
       await this.dependencies.archive.manifests.update((now) =>
         marked(successorOf(now, manifest.generation), batch.marks),
       );
-    for (const { record } of batch.committed) await this.verdicts.forget(record);
+    for (const { record } of batch.committed) await this.commitStatus.forget(record);
   }
 
   /** Shortens the batch to the records whose bases are packed with them or before (H12). */
-  private async close(batch: Batch, read: readonly Target[], manifest: Manifest, heads: Heads): Promise<void> {
+  private async close(batch: Batch, read: readonly PackingTarget[], manifest: Manifest, heads: Heads): Promise<void> {
     const byJournal = Map.groupBy(batch.committed, ({ record }) => partsOf(record.operation).incarnation);
     const lengths = await this.cuts.lengthsOf({
-      strands: [...byJournal].map(([incarnation, own]) => ({ incarnation, records: own.map(({ record }) => record) })),
+      slices: [...byJournal].map(([incarnation, own]) => ({ incarnation, records: own.map(({ record }) => record) })),
       ends: { ...manifest.journals, ...batch.marks },
       continuing: new Set([...this.targets].map(({ incarnation }) => incarnation)),
       heads,
@@ -146,14 +146,14 @@ export class Compaction {
   }
 
   /** Adds records of one journal to the batch. True if more of them can follow in the next one. */
-  private async take({ target, from, frames, end }: Portion, known: Known, batch: Batch): Promise<boolean> {
+  private async take({ target, from, frames, end }: Portion, known: KnownRecords, batch: Batch): Promise<boolean> {
     const { incarnation } = target;
     const stop = (error: unknown) => stopAt(this.dependencies, incarnation, error);
     let { foreignAborts } = from;
     for (const scanned of frames) {
       await this.run.throttle.spend(0);
       if (scanned.type === "operation") {
-        const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
+        const hasCommitted = await this.commitStatus.hasCommitted(scanned.record, known).catch(stop);
         if (hasCommitted === undefined) {
           const why = new Error(`the ownership records do not tell whether ${scanned.record.operation} committed`);
           this.dependencies.warn(`the rest of the journal ${incarnation} is compacted later`, why);
@@ -190,14 +190,14 @@ export class Compaction {
     if (committed.length > 1) steps.assertFits(keptBytes);
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, throttle, nowMs);
     const layouts = new Layouts(this.dependencies.archive.packs, manifest);
-    const loans = new NewLoans(this.dependencies, layouts, pack, records, steps.isTight);
+    const deltas = new NewDeltas(this.dependencies, layouts, pack, records, steps.isTight);
     const sorted = [...paths.keys()].sort();
     const inOrder = (path: FilePath): Content[] =>
       (paths.get(path) ?? [])
         .map(changeIn)
         .sort((left, right) => left.revision - right.revision)
         .flatMap(({ content }) => content ?? []);
-    await using ahead = new ReadAhead(store, steps.isTight ? [] : sorted.flatMap(inOrder));
+    await using ahead = new ObjectReadAhead(store, steps.isTight ? [] : sorted.flatMap(inOrder));
     for (const path of sorted) {
       const { kept = [], gone = [] } = Object.groupBy(paths.get(path) ?? [], (each) =>
         going?.has(each) ? "gone" : "kept",
@@ -210,14 +210,14 @@ export class Compaction {
       await pack.addPath(path, kept, gaps, async (content, of, which) => {
         const id = idOf(of.record, which);
         const read = () => ahead.read(content);
-        const borrowed =
-          (await loans.add(id, content)) ?? (await loans.addCompared(id, of.record, content, read, throttle));
-        if (borrowed) return borrowed;
+        const referenced =
+          (await deltas.add(id, content)) ?? (await deltas.addCompared(id, of.record, content, read, throttle));
+        if (referenced) return referenced;
         const object = steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
         if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, read, true);
         if (!(added instanceof Error)) {
-          loans.noteWhole(id, content);
+          deltas.noteWhole(id, content);
           return added;
         }
         const copy = await liveCopyOf(this.dependencies.volume, content, path);

@@ -1,10 +1,10 @@
 import type { HistoryDependencies } from "../dependencies.js";
-import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
+import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { RetentionPlan } from "../retention/plan.js";
 import { hasExpired } from "../writers/new-pack.js";
-import { isBulk, mergesOf, needsPathOrder, thriftyMergesOf } from "./merges.js";
-import { keptBytesOf, type Run } from "./steps.js";
-import { Thrift } from "./thrift.js";
+import { isBulk, mergesOf, needsPathOrder, worthwhileMergesOf } from "./merges.js";
+import { RewritePolicy } from "./rewrite-policy.js";
+import { type CompactionRun, keptBytesOf } from "./steps.js";
 
 /** Without a mirror, a pack is written anew when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
@@ -14,47 +14,55 @@ const DAY_MS = 24 * 3_600_000;
 export class DueRewrites {
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly run: Run & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
+    private readonly run: CompactionRun & Readonly<Record<"damaged" | "mended", ReadonlySet<string>>>,
   ) {}
 
   /** Undefined if the run may copy freely. */
-  get thrift(): Thrift | undefined {
-    return this.run.steps.isTight ? undefined : Thrift.of(this.dependencies.limits, this.run.nowMs);
+  get rewritePolicy(): RewritePolicy | undefined {
+    return this.run.steps.isTight ? undefined : RewritePolicy.of(this.dependencies.limits, this.run.nowMs);
   }
 
   /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */
   async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean) {
     const { steps, damaged, mended } = this.run;
     // A call for one tree touches only the packs from which it removes something.
-    const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
+    const isMaintained = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
     // A prune would copy whole trees, and free next to nothing. The background merges those packs.
     const isSpared = (pack: ListedPack): boolean => isEager && !!plan && isBulk(pack) && !plan.tallyOf(pack);
-    const tended = packs.filter((pack) => isTended(pack) && !isSpared(pack));
+    const maintained = packs.filter((pack) => isMaintained(pack) && !isSpared(pack));
     const bytesMax = await steps.mergeBytesMax();
-    const sets = this.thrift && !isEager ? thriftyMergesOf(tended, bytesMax) : mergesOf(tended, isEager, bytesMax);
+    const sets =
+      this.rewritePolicy && !isEager
+        ? worthwhileMergesOf(maintained, bytesMax)
+        : mergesOf(maintained, isEager, bytesMax);
     const merged = new Set(sets.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
-      if ((isEager && tally && !mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally, isEager))))
+      if (
+        (isEager && tally && !mended.has(pack.name)) ||
+        (isMaintained(pack) && (await this.isDue(pack, tally, isEager)))
+      )
         sets.push([pack]);
     }
-    const expiredIn = (pack: ListedPack): Tally | undefined => plan?.tallyOf(pack);
+    const expiredIn = (pack: ListedPack): PackTally | undefined => plan?.tallyOf(pack);
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (steps.isTight) return sets.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
     return sets;
   }
 
   /** Whether a pack alone is worth the copying. Beside a mirror, path order is a reason only if `isEager`. */
-  async isDue(pack: ListedPack, expired: Tally | undefined, isEager = false): Promise<boolean> {
+  async isDue(pack: ListedPack, expired: PackTally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;
     if (steps.isTight) return expired !== undefined;
     if (await steps.mayGather([pack])) return true;
-    const { thrift } = this;
-    if (pack.requestMs > 0 && hasExpired(pack.requestMs, thrift?.overdueMs ?? nowMs, this.dependencies)) return true;
-    const maySort = (isEager || !thrift) && this.dependencies.archive.allows("pathOrder");
+    const { rewritePolicy } = this;
+    if (pack.requestMs > 0 && hasExpired(pack.requestMs, rewritePolicy?.overdueMs ?? nowMs, this.dependencies))
+      return true;
+    const maySort = (isEager || !rewritePolicy) && this.dependencies.archive.allows("pathOrder");
     if (maySort && needsPathOrder(pack) && pack.sizeBytes <= (await steps.mergeBytesMax())) return true;
     if (!expired) return false;
-    if (thrift) return thrift.pays([pack], () => expired) || pack.writtenMs < thrift.overdueMs;
+    if (rewritePolicy)
+      return rewritePolicy.isWorthwhile([pack], () => expired) || pack.writtenMs < rewritePolicy.overdueMs;
     const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));
     return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < nowMs;
   }

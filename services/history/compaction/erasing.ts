@@ -4,34 +4,34 @@ import { leavesNothing } from "../../model/record.js";
 import type { Items } from "../../model/sequences.js";
 import { hasColdPaths } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { isFull } from "../../volume/spending.js";
+import { isFull } from "../../volume/reserve-use.js";
 import { Spill } from "../../volume/spill/spill.js";
-import { Offer } from "../coordination/offer.js";
+import { Reservation } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { lapseOf } from "../manifest/deleted.js";
-import { needsDeleted } from "../manifest/keeping.js";
+import { tombstoneExpiryOf } from "../manifest/deleted.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import { needsDeleted } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
 import { changeIn } from "../packs/packed-change.js";
-import { HiddenLoans } from "../retention/hidden-loans.js";
 import { livesOn } from "../retention/move-links.js";
 import type { Removals } from "../retention/removals.js";
-import type { Expired } from "../retention/retention.js";
+import type { ExpiredChange } from "../retention/retention.js";
+import { UnreadableDeltas } from "../retention/unreadable-deltas.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { byPack } from "./by-pack.js";
-import { Forgetting, type Lapse, type Needs } from "./forgetting.js";
+import { Forgetting, type Needs, type TombstoneExpiry } from "./forgetting.js";
 import { type Rewrite, rewrite } from "./rewrite.js";
-import { noRoomFor, type Run } from "./steps.js";
-import type { Thrift } from "./thrift.js";
+import type { RewritePolicy } from "./rewrite-policy.js";
+import { type CompactionRun, noSpaceForCompaction } from "./steps.js";
 
 /** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
-const OFFERED_MAX = 20_000;
-const OFFERED_TIGHT_MAX = 500;
+const RESERVED_MAX = 20_000;
+const RESERVED_TIGHT_MAX = 500;
 /** So many heads are sorted by time, so that the paths of one offer lie in the same packs. */
 const SORTED_MAX = 200_000;
 
 /** What erasing needs of the run to which it belongs. */
-interface ErasingRun extends Run {
+interface ErasingRun extends CompactionRun {
   readonly damaged: Set<string>;
   readonly removed: Removals;
   bytesFreed: number;
@@ -53,20 +53,20 @@ export class Erasing {
   ) {}
 
   /** Forgets the deleted paths of `tree` whose time is over. With `packs`, only those whose deletion lies in these. */
-  async forgetLapsed(tree: string, packs?: readonly ListedPack[], thrift?: Thrift): Promise<void> {
-    const lapse: Lapse = (manifest) => lapseOf(manifest, this.run.nowMs);
-    const hasLapsed = lapse(await this.run.manifest());
-    const hidden = new HiddenLoans(this.dependencies);
+  async forgetLapsed(tree: string, packs?: readonly ListedPack[], rewritePolicy?: RewritePolicy): Promise<void> {
+    const expiry: TombstoneExpiry = (manifest) => tombstoneExpiryOf(manifest, this.run.nowMs);
+    const hasLapsed = expiry(await this.run.manifest());
+    const hidden = new UnreadableDeltas(this.dependencies);
     let heads: HeadEntry[] = [];
     for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
       await this.run.throttle.spend(0);
       if (!hasLapsed(head) || (await livesOn(this.dependencies, head))) continue;
       const { manifest } = this.dependencies.archive.manifests.known;
       if ((await hidden.mayNeed(manifest, head, this.run.throttle)) || heads.push(head) < SORTED_MAX) continue;
-      await this.forget(heads, lapse, needsDeleted, thrift);
+      await this.forget(heads, expiry, needsDeleted, rewritePolicy);
       heads = [];
     }
-    await this.forget(heads, lapse, needsDeleted, thrift);
+    await this.forget(heads, expiry, needsDeleted, rewritePolicy);
   }
 
   private async *deletedIn(packs: readonly ListedPack[]): AsyncGenerator<HeadEntry> {
@@ -83,12 +83,12 @@ export class Erasing {
       }
   }
 
-  /** Forgets those of these paths that are cold, and that `lapse` still lets go. */
+  /** Forgets those of these paths that are cold, and that `expiry` still lets go. */
   async forget(
     heads: readonly Pick<HeadEntry, "path" | "timeMs">[],
-    lapse: Lapse,
+    expiry: TombstoneExpiry,
     needs: Needs = needsDeleted,
-    thrift?: Thrift,
+    rewritePolicy?: RewritePolicy,
   ): Promise<void> {
     const { run } = this;
     const failures: unknown[] = [];
@@ -96,8 +96,12 @@ export class Erasing {
     while (queue.length > 0 && hasColdPaths(await run.manifest()))
       await run.withRetries(() =>
         run.steps.run(async () => {
-          const offered = queue.slice(0, run.steps.isTight ? OFFERED_TIGHT_MAX : OFFERED_MAX);
-          queue.splice(0, offered.length, ...(await this.forgetSome(offered, lapse, needs, failures, thrift)));
+          const reserved = queue.slice(0, run.steps.isTight ? RESERVED_TIGHT_MAX : RESERVED_MAX);
+          queue.splice(
+            0,
+            reserved.length,
+            ...(await this.forgetSome(reserved, expiry, needs, failures, rewritePolicy)),
+          );
         }),
       );
     if (failures.length > 0) throw failures[0];
@@ -105,24 +109,24 @@ export class Erasing {
 
   /** Returns the paths that wait for another swap. */
   private async forgetSome(
-    offered: readonly FilePath[],
-    lapse: Lapse,
+    reserved: readonly FilePath[],
+    expiry: TombstoneExpiry,
     needs: Needs,
     failures: unknown[],
-    thrift: Thrift | undefined,
+    rewritePolicy: RewritePolicy | undefined,
   ): Promise<FilePath[]> {
     const { dependencies, run } = this;
     const { steps, damaged } = run;
     // A segment or an object of a path that is gone would look like the last copy of a lost revision (I19).
     await run.sweep();
-    await using offer = await Offer.make(dependencies, offered);
-    const cold = await offer.coldPaths();
+    await using reservation = await Reservation.make(dependencies, reserved);
+    const cold = await reservation.coldPaths();
     const manifest = await run.manifest();
-    const forgetting = new Forgetting(dependencies, run, lapse, needs);
+    const forgetting = new Forgetting(dependencies, run, expiry, needs);
     const work = async (): Promise<number | undefined> => {
       await forgetting.choose(manifest, cold, damaged);
-      if (thrift && !forgetting.isDue(manifest, thrift)) return undefined;
-      return await forgetting.swap(manifest, offer, () => run.removeSources());
+      if (rewritePolicy && !forgetting.isDue(manifest, rewritePolicy)) return undefined;
+      return await forgetting.swap(manifest, reservation, () => run.removeSources());
     };
     try {
       const bytesFreed = await run.under(manifest, work());
@@ -138,7 +142,7 @@ export class Erasing {
       if (!steps.isTight || !isFull(error)) throw error;
       const sources = manifest.packs.filter(({ name }) => forgetting.sources.has(name));
       const keptBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-      failures.push(noRoomFor(keptBytes, error));
+      failures.push(noSpaceForCompaction(keptBytes, error));
     }
     await run.sweep();
     return forgetting.postponed;
@@ -148,7 +152,10 @@ export class Erasing {
    * Removes packed revisions, one pack at a time. `find` names them by a manifest. None may be the newest of its path, and
    * a barrier must have passed that began after its successor had committed: then no journal builds on it (H11).
    */
-  async remove(find: (manifest: Manifest) => Promise<Items<Expired>>, keepers?: Rewrite["keepers"]): Promise<void> {
+  async remove(
+    find: (manifest: Manifest) => Promise<Items<ExpiredChange>>,
+    keepers?: Rewrite["keepers"],
+  ): Promise<void> {
     const { dependencies, run } = this;
     const { throttle, nowMs } = run;
     await run.withRetries(async () => {

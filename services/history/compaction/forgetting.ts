@@ -1,27 +1,27 @@
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
-import type { Offer } from "../coordination/offer.js";
+import type { Reservation } from "../coordination/reservation.js";
+import { memberOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { memberOf } from "../loans/borrowers.js";
-import { lapseOf as lapseAt } from "../manifest/deleted.js";
-import type { Reign } from "../manifest/keeping.js";
+import { tombstoneExpiryOf as lapseAt } from "../manifest/deleted.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { numberOf } from "../manifest/manifests.js";
+import type { GenerationRange } from "../manifest/snapshot-retention.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { addTo, type Tallies } from "../retention/plan.js";
-import { type Expired, packedPath, tenuresOf } from "../retention/retention.js";
+import { type ExpiredChange, lifetimesOf, packedPath } from "../retention/retention.js";
 import { NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
-import { discard, newTable, publish, rowsOf } from "../writers/new-table.js";
-import { copyInto, handOver, storedBytesOf } from "./rewrite.js";
+import { commitPacks, discard, newTable, rowsOf } from "../writers/new-table.js";
+import { copyInto, rebaseDependents, storedBytesOf } from "./rewrite.js";
 import { nameIn } from "./rewrite-draft.js";
-import type { Run } from "./steps.js";
-import type { Thrift } from "./thrift.js";
+import type { RewritePolicy } from "./rewrite-policy.js";
+import type { CompactionRun } from "./steps.js";
 
 /** Says by a manifest whether the deleted path of a head may go. */
-export type Lapse = (manifest: Manifest) => (head: HeadEntry) => boolean;
+export type TombstoneExpiry = (manifest: Manifest) => (head: HeadEntry) => boolean;
 
 /** Says whether a snapshot or a hold of a manifest needs any of these changes. */
-export type Needs = (manifest: Manifest, changes: readonly Reign[]) => boolean;
+export type Needs = (manifest: Manifest, changes: readonly GenerationRange[]) => boolean;
 
 /**
  * One swap in which deleted paths leave all packs and the head tables, under an offer. Each pack that has a revision or
@@ -30,15 +30,15 @@ export type Needs = (manifest: Manifest, changes: readonly Reign[]) => boolean;
 export class Forgetting {
   /** The paths that may go, and wait for another swap. */
   readonly postponed: FilePath[] = [];
-  readonly changes: Expired[] = [];
+  readonly changes: ExpiredChange[] = [];
   /** The names of the packs that have them. */
   readonly sources = new Set<string>();
   private readonly heads: HeadEntry[] = [];
 
   constructor(
     private readonly dependencies: HistoryDependencies,
-    private readonly run: Run,
-    private readonly lapseOf: Lapse,
+    private readonly run: CompactionRun,
+    private readonly tombstoneExpiryOf: TombstoneExpiry,
     private readonly needs: Needs,
   ) {}
 
@@ -55,10 +55,10 @@ export class Forgetting {
     for (const path of paths) {
       const found = lapsed.get(path);
       if (!found) continue;
-      const { head, stretches, holders, isWhole } = found;
+      const { head, ranges, holders, isWhole } = found;
       // What a damaged pack has of the path would come back with its backup, beside a new revision 1.
       if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
-      const changes = tenuresOf(manifest, path, stretches);
+      const changes = lifetimesOf(manifest, path, ranges);
       if (this.needs(manifest, changes)) continue;
       const more = holders.filter(({ name }) => !sources.has(name)).reduce((sum, each) => sum + each.sizeBytes, 0);
       if (more > 0 && packBytes > 0 && packBytes + more > packBytesMax) {
@@ -73,18 +73,21 @@ export class Forgetting {
   }
 
   /** Whether the chosen paths are worth the copying of their packs, or one of them has waited long enough. */
-  isDue(manifest: Manifest, thrift: Thrift): boolean {
+  isDue(manifest: Manifest, rewritePolicy: RewritePolicy): boolean {
     const going: Tallies = new Map();
     for (const change of this.changes) addTo(going, change, 0);
     const packs = manifest.packs.filter(({ name }) => this.sources.has(name));
-    return thrift.pays(packs, ({ name }) => going.get(name)) || this.heads.some(lapseAt(manifest, thrift.overdueMs));
+    return (
+      rewritePolicy.isWorthwhile(packs, ({ name }) => going.get(name)) ||
+      this.heads.some(lapseAt(manifest, rewritePolicy.overdueMs))
+    );
   }
 
   /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */
   private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
-    const { dependencies, lapseOf } = this;
+    const { dependencies, tombstoneExpiryOf } = this;
     const { throttle } = this.run;
-    const hasLapsed = lapseOf(manifest);
+    const hasLapsed = tombstoneExpiryOf(manifest);
     const heads: { head: HeadEntry; hash: string }[] = [];
     for (const path of paths.toSorted()) {
       const head = await dependencies.archive.tables.find(manifest, path);
@@ -98,12 +101,12 @@ export class Forgetting {
   }
 
   /** Returns by how much the packs have shrunk. `sweep` removes the packs that no longer count. */
-  async swap(first: Manifest, offer: Offer, sweep: () => Promise<void>): Promise<number> {
-    const { dependencies, heads, changes, sources, lapseOf } = this;
+  async swap(first: Manifest, reservation: Reservation, sweep: () => Promise<void>): Promise<number> {
+    const { dependencies, heads, changes, sources, tombstoneExpiryOf } = this;
     const { volume, archive } = dependencies;
     const { throttle, nowMs } = this.run;
     if (heads.length === 0) return 0;
-    const handed = await handOver(dependencies, first, sources, { expired: changes, throttle, nowMs });
+    const handed = await rebaseDependents(dependencies, first, sources, { expired: changes, throttle, nowMs });
     const { manifest, bytesFreed } = handed;
     // The paths were chosen without the packs that have come since.
     if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
@@ -126,10 +129,10 @@ export class Forgetting {
         manifest.forgottenPacks?.includes(name) ||
         (numberOf(name) === manifest.generation && !own.has(name) && !name.endsWith(".heads")),
     );
-    await publish(dependencies, [table, ...packs], (now) => {
-      const next = offer.close(successorOf(now, manifest.generation));
+    await commitPacks(dependencies, [table, ...packs], (now) => {
+      const next = reservation.close(successorOf(now, manifest.generation));
       // A pin, hold or policy that came since has been answered, so it wins (H4).
-      if (!heads.every(lapseOf(now)) || this.needs(now, changes)) throw new OvertakenError();
+      if (!heads.every(tombstoneExpiryOf(now)) || this.needs(now, changes)) throw new OvertakenError();
       return {
         ...next,
         packs: [...next.packs.filter(({ name }) => !sources.has(name)), ...packs],

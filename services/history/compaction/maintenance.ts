@@ -1,24 +1,24 @@
 import { OverloadedError } from "../../errors/index.js";
 import { retry } from "../../model/waiting.js";
 import { allows } from "../../old-formats/capabilities.js";
-import { giveWay, pausably, waitFor } from "../../scheduler/waits.js";
+import { giveWay, pausably, waitInTask } from "../../scheduler/waits.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { DoubtError } from "../../storage/protocol/found.js";
-import { isFull } from "../../volume/spending.js";
+import { isFull } from "../../volume/reserve-use.js";
 import { DurabilityError } from "../../volume/volume.js";
+import { expiredBases } from "../deltas/expired-bases.js";
 import type { HistoryDependencies, PackWanted } from "../dependencies.js";
-import { expiredLoans } from "../loans/expired-loans.js";
 import { forgetsAny } from "../manifest/deleted.js";
-import { withoutExpired } from "../manifest/keeping.js";
-import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
+import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import type { Policy } from "../manifest/policy.js";
+import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
 import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import { RetentionPlan, sumOf } from "../retention/plan.js";
 import { Removals } from "../retention/removals.js";
-import type { Expired } from "../retention/retention.js";
-import { isVisitDue, Visit } from "../retention/visit.js";
+import type { ExpiredChange } from "../retention/retention.js";
+import { isVisitDue, RetentionScan } from "../retention/scan.js";
 import { buildHeads } from "../writers/build.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { mergeTables, tablesToMerge } from "../writers/table-merges.js";
@@ -27,7 +27,7 @@ import { DueRewrites } from "./due-rewrites.js";
 import { Erasing } from "./erasing.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
 import { liveCopyOf } from "./salvage.js";
-import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
+import { keptBytesOf, noSpaceForCompaction, StepSizer } from "./steps.js";
 import { Successors } from "./successors.js";
 import { Sweep } from "./sweep.js";
 
@@ -41,8 +41,8 @@ export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
-  private makeRoom: (() => Promise<unknown>) | undefined;
-  readonly steps: Steps;
+  private reclaimSpace: (() => Promise<unknown>) | undefined;
+  readonly steps: StepSizer;
   readonly throttle: Throttle;
   readonly erasing: Erasing;
   private readonly sweeper: Sweep;
@@ -62,15 +62,15 @@ export class Maintenance {
   ) {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweeper = new Sweep(dependencies);
-    this.steps = new Steps(dependencies);
+    this.steps = new StepSizer(dependencies);
     this.due = new DueRewrites(dependencies, this);
     this.erasing = new Erasing(dependencies, this);
   }
 
   /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
   mayExpire(tree: string, prune: () => Promise<unknown>): void {
-    this.makeRoom = () => this.withRetries(prune);
-    const onRemoved = (change: Expired): void => {
+    this.reclaimSpace = () => this.withRetries(prune);
+    const onRemoved = (change: ExpiredChange): void => {
       this.removed.add(change);
       this.bytesFreed += change.sizeBytes;
     };
@@ -85,7 +85,7 @@ export class Maintenance {
       } catch (error) {
         if (this.steps.shrink(error)) continue;
         const { revisions } = this.removed;
-        if (isFull(error)) await this.makeRoom?.();
+        if (isFull(error)) await this.reclaimSpace?.();
         if (this.removed.revisions === revisions) throw error;
         this.steps.widen();
       }
@@ -96,27 +96,27 @@ export class Maintenance {
     const { steps } = this;
     // The sweep comes first, since it may make the room that all else needs.
     await steps.run(() => this.sweep());
-    await this.tendTables();
+    await this.maintainTables();
     const compaction = await Compaction.begin(this.dependencies, this);
     while (!compaction.isDone) {
       if (!steps.isTight) await giveWay();
       // What fails here is reported when retention has its own turn.
-      if (await steps.isCramped()) await this.makeRoom?.().catch(() => undefined);
+      if (await steps.isLowOnSpace()) await this.reclaimSpace?.().catch(() => undefined);
       await steps.run(async () => {
         const manifest = await this.manifest();
         await this.under(manifest, compaction.step(manifest));
         await this.sweep();
       });
-      await this.tendTables();
+      await this.maintainTables();
     }
   }
 
   /** Builds the head tables anew if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
-  async tendTables(isEager = false): Promise<void> {
+  async maintainTables(isEager = false): Promise<void> {
     const { dependencies, throttle } = this;
     const { tables } = dependencies.archive;
     if (this.steps.isTight) return;
-    await this.mendTables();
+    await this.repairTables();
     const manifest = await this.manifest();
     const { heads = [] } = manifest;
     const sound = heads.slice(heads.findLastIndex(({ name }) => tables.isDamaged(name)) + 1);
@@ -129,13 +129,13 @@ export class Maintenance {
       await this.under(manifest, mergeTables(dependencies, manifest, sources, throttle));
     } catch (error) {
       await tables.note(error);
-      await this.mendTables();
+      await this.repairTables();
     }
     await this.removeSources();
   }
 
   /** Builds tables that are damaged, or missing from format 3. The packs answer while that fails. A run tries once. */
-  private async mendTables(): Promise<void> {
+  private async repairTables(): Promise<void> {
     const { dependencies } = this;
     const manifest = await this.manifest();
     const [damage] = dependencies.archive.tables.damageIn(manifest);
@@ -176,7 +176,7 @@ export class Maintenance {
     if (!manifest.heads || this.steps.isTight)
       return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
     if (!isVisitDue(manifest, this.nowMs)) return;
-    const visit = new Visit(this.dependencies, plan);
+    const visit = new RetentionScan(this.dependencies, plan);
     try {
       await visit.run();
     } catch (error) {
@@ -184,7 +184,7 @@ export class Maintenance {
         throw new OvertakenError();
       await this.dependencies.archive.tables.note(error);
     }
-    await this.tendTables();
+    await this.maintainTables();
   }
 
   /** Forgets all deleted paths of `tree` whose time is over. */
@@ -203,11 +203,11 @@ export class Maintenance {
       if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
     // Without room there was no visit, and so there are no estimates.
-    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due, this.due.thrift);
+    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due, this.due.rewritePolicy);
     return (await this.manifest()).generation !== generation;
   }
 
-  survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
+  survey(plan: RetentionPlan, onExpired?: (change: ExpiredChange) => void): Promise<void> {
     return this.pausablyUnder(plan.manifest, () => plan.survey(onExpired));
   }
 
@@ -229,13 +229,13 @@ export class Maintenance {
             // The set needs a pack that is beyond help, and waits for its backup.
             if (this.mended.has(error.pack)) return;
             const own = sources.find(({ name }) => name === error.pack);
-            await this.mend(error, !own || plan?.tallyOf(own) !== undefined);
+            await this.repair(error, !own || plan?.tallyOf(own) !== undefined);
             // The other packs of the set still have their turn.
             throw new OvertakenError();
           }
           if (!this.steps.isTight || !isFull(error)) throw error;
           const keptBytes = keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
-          failures.push(noRoomFor(keptBytes, error));
+          failures.push(noSpaceForCompaction(keptBytes, error));
         }
         await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep() : this.removeSources());
       });
@@ -259,25 +259,29 @@ export class Maintenance {
     const { dependencies, nowMs, throttle } = this;
     const { isTight } = this.steps;
     const all = plan && set.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, set) : [];
-    const { lending, heirs } = await expiredLoans(dependencies.archive.packs, first, all);
+    const { neededBases, dependentPacks } = await expiredBases(dependencies.archive.packs, first, all);
     // The bytes of a lender only move to its heir. That makes no pack worth the copying, and needs room.
-    const tallyOf = (each: Expired): Tally =>
-      lending.has(each)
+    const tallyOf = (each: ExpiredChange): PackTally =>
+      neededBases.has(each)
         ? { changes: 0, sizeBytes: 0, atMs: nowMs }
         : { changes: 1, sizeBytes: each.sizeBytes, atMs: nowMs };
-    const keepsLenders = isTight || (!isEager && this.due.thrift?.keepsLenders(set, heirs));
-    const expired = keepsLenders ? all.filter((each) => !lending.has(each)) : all;
-    const deferred = keepsLenders ? sumOf([...lending].map(tallyOf)) : undefined;
+    const keepsDeltaBases = isTight || (!isEager && this.due.rewritePolicy?.keepsDeltaBases(set, dependentPacks));
+    const expired = keepsDeltaBases ? all.filter((each) => !neededBases.has(each)) : all;
+    const deferred = keepsDeltaBases ? sumOf([...neededBases].map(tallyOf)) : undefined;
     const [pack, another] = set as [ListedPack, ListedPack?];
     const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact, isEager)))
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
     const begun = [...waiting, ...set];
-    for (const heir of keepsLenders ? [] : this.successors.latestOf(heirs))
-      if (plan?.tallyOf(heir) && !this.successors.latest(begun).some(({ name }) => name === heir.name))
-        await this.replace(await this.manifest(), [heir], plan, true, begun);
-    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.successors.latest(set)];
+    for (const dependentPack of keepsDeltaBases ? [] : this.successors.latestOf(dependentPacks))
+      if (
+        plan?.tallyOf(dependentPack) &&
+        !this.successors.latest(begun).some(({ name }) => name === dependentPack.name)
+      )
+        await this.replace(await this.manifest(), [dependentPack], plan, true, begun);
+    const manifest = dependentPacks.size > 0 ? await this.manifest() : first;
+    const sources = this.successors.latest(set);
     const gathers = await this.steps.mayGather(sources);
     const wanted = { sources, expired, deferred, plan, gathers, throttle, nowMs };
     const { bytesFreed, written, replaced } = await rewrite(dependencies, manifest, wanted);
@@ -291,7 +295,7 @@ export class Maintenance {
   }
 
   /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */
-  private async correct(plan: RetentionPlan, pack: ListedPack, expired: Tally | undefined): Promise<void> {
+  private async correct(plan: RetentionPlan, pack: ListedPack, expired: PackTally | undefined): Promise<void> {
     await this.dependencies.archive.manifests.update((now) => {
       const at = now.packs.findIndex(({ name }) => name === pack.name);
       const isSame = pack.expired && JSON.stringify(now.packs[at]?.expired) === JSON.stringify(pack.expired);
@@ -303,10 +307,10 @@ export class Maintenance {
    * Fetches a damaged pack from the mirror, writes it anew from what is left of it, or else sets it aside: it stays listed,
    * so that a backup can replace it. Its lost records are given up only if it `holdsUp` retention (I18).
    */
-  private async mend(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
+  private async repair(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
     const { volume, warn } = this.dependencies;
     const fetch = async () => await this.packWanted?.emit(damage.pack, this.signal)[0];
-    const { result } = (await (this.steps.isTight ? fetch() : waitFor("mirror", fetch))) ?? {};
+    const { result } = (await (this.steps.isTight ? fetch() : waitInTask("mirror", fetch))) ?? {};
     if (result === "fetched") return;
     this.mended.add(damage.pack);
     warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
@@ -340,7 +344,7 @@ export class Maintenance {
   }
 
   /** Reads by the present manifest, and again when another writer was first. */
-  steadily<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
+  withManifestRetry<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
     return this.withRetries(async () => {
       const manifest = await this.manifest();
       return await this.under(manifest, read(manifest));

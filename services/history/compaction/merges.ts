@@ -50,13 +50,14 @@ export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMa
 }
 
 /** The merges beside a mirror. Each puts its bytes into a pack that is GAIN times as large, or is their last one. */
-export function thriftyMergesOf(packs: readonly ListedPack[], bytesMax = Infinity): ListedPack[][] {
+export function worthwhileMergesOf(packs: readonly ListedPack[], bytesMax = Infinity): ListedPack[][] {
   const isSmall = (pack: ListedPack): boolean =>
     LAST_FAN_IN * entriesOf(pack) <= DUE_ENTRIES_MAX &&
     LAST_FAN_IN * bytesOf(pack) <= Math.min(SIZE_BYTES_MAX, bytesMax);
   const full = setsOf(packs.filter(isSmall).sort(bySize), DUE_ENTRIES_MAX, bytesMax);
   const rest = full.pop() ?? [];
-  let [count, sizeBytes] = [0, 0];
+  let count = 0;
+  let sizeBytes = 0;
   for (const [at, pack] of rest.entries()) {
     sizeBytes += pack.sizeBytes;
     if (sizeBytes >= GAIN * pack.sizeBytes) count = at + 1;
@@ -67,7 +68,8 @@ export function thriftyMergesOf(packs: readonly ListedPack[], bytesMax = Infinit
 /** Fills one set after the other. */
 function setsOf(packs: readonly ListedPack[], entriesMax: number, bytesMax: number): ListedPack[][] {
   const sets: ListedPack[][] = [];
-  let [entries, sizeBytes] = [Number.POSITIVE_INFINITY, 0];
+  let entries = Number.POSITIVE_INFINITY;
+  let sizeBytes = 0;
   for (const pack of packs) {
     if (entries + entriesOf(pack) > entriesMax || sizeBytes + bytesOf(pack) > Math.min(SIZE_BYTES_MAX, bytesMax)) {
       sets.push([]);

@@ -6,15 +6,15 @@ const OBJECTS_MAX = 16;
 const OBJECT_BYTES_MAX = 1024 * 1024;
 
 const isSmallObject = ({ body, sizeBytes }: Content): boolean =>
-  "object" in body && !body.loan && sizeBytes <= OBJECT_BYTES_MAX;
+  "object" in body && !body.delta && sizeBytes <= OBJECT_BYTES_MAX;
 
 /**
  * Reads small objects before a pack needs them. Each takes several calls, and each call waits for a turn of the event
  * loop. One object after the other, a compaction would fall behind callers that write many at once.
  */
-export class ReadAhead implements AsyncDisposable {
+export class ObjectReadAhead implements AsyncDisposable {
   private readonly order: readonly Content[];
-  private readonly places: ReadonlyMap<Content, number>;
+  private readonly positions: ReadonlyMap<Content, number>;
   /** By place in `order`. Undefined after a failure, which the ordinary read then meets and reports. */
   private readonly begun = new Map<number, Promise<Uint8Array[] | undefined>>();
   private next = 0;
@@ -25,25 +25,25 @@ export class ReadAhead implements AsyncDisposable {
     contents: readonly Content[],
   ) {
     this.order = contents.filter(isSmallObject);
-    this.places = new Map(this.order.map((content, place) => [content, place]));
+    this.positions = new Map(this.order.map((content, position) => [content, position]));
   }
 
   async *read(content: Content): AsyncGenerator<Uint8Array> {
-    const place = this.places.get(content);
-    yield* (place !== undefined && (await this.take(place))) || this.store.read(content);
+    const position = this.positions.get(content);
+    yield* (position !== undefined && (await this.take(position))) || this.store.read(content);
   }
 
-  private async take(place: number): Promise<Uint8Array[] | undefined> {
-    for (this.next = Math.max(this.next, place); this.next < place + OBJECTS_MAX; this.next++) {
+  private async take(position: number): Promise<Uint8Array[] | undefined> {
+    for (this.next = Math.max(this.next, position); this.next < position + OBJECTS_MAX; this.next++) {
       const content = this.order[this.next];
       if (content) this.begun.set(this.next, this.readWhole(content));
     }
     let chunks: Uint8Array[] | undefined;
     // The pack has passed over the earlier ones, since it had their bytes already.
     for (const [at, reading] of this.begun) {
-      if (at > place) break;
+      if (at > position) break;
       const read = await reading;
-      if (at === place) chunks = read;
+      if (at === position) chunks = read;
       this.begun.delete(at);
     }
     return chunks;

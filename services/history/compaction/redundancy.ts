@@ -87,7 +87,7 @@ export class Redundancy {
   private async hasFailed({ operation }: OperationRecord, change: PathChange): Promise<boolean> {
     const { batons, heads } = this.dependencies;
     const { path, revision, baseOperation } = change;
-    const baton = await batons.look(path);
+    const baton = await batons.probe(path);
     if (!baton || baton.last === baseOperation) return baton !== undefined;
     let head = await heads.headAt(path, baton.last);
     while (head && head.change.baseRevision >= revision) head = await heads.before(head.change);

@@ -7,16 +7,16 @@ import type { OperationId } from "../../model/operation.js";
 import { currentTask } from "../../scheduler/task.js";
 import { waitForReplica } from "../../scheduler/waits.js";
 import { renameOnce } from "../../volume/repeats.js";
+import { deltasOn } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { loansFrom } from "../loans/borrowers.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Current, Manifests } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
-import type { Expired } from "../retention/retention.js";
+import type { ExpiredChange } from "../retention/retention.js";
 import { OvertakenError } from "../writers/new-pack.js";
 import { DRAFT, discard } from "../writers/new-table.js";
 
-const INSTANT_WAIT_MS = 5_000;
+const CUT_WAIT_MS = 5_000;
 const NAME = /^draft\.([0-9A-Z]{26}\.[0-9]+)\.([0-9]+)\.rewrite$/;
 
 export const draftNameOf = (operation: OperationId, { erasures = 0 }: Manifest): string =>
@@ -35,33 +35,33 @@ export const isErasedDraft = (name: string, { erasures = 0 }: Manifest): boolean
 export const nameIn = (generation: number, name: string): string => name.replace(NAME, `${generation}.$1`);
 
 /** What a draft was made from. */
-export interface Origin {
+export interface DraftOrigin {
   readonly manifest: Manifest;
   /** The names of the packs that it replaces. */
   readonly sources: ReadonlySet<string>;
   /** The changes that are about to be removed, from any pack. */
-  readonly going: readonly Expired[];
+  readonly going: readonly ExpiredChange[];
 }
 
 /** Renames a finished draft durably, so that it can follow `generation`, or else removes it. Throws OvertakenError. */
 export async function bringForward(
   dependencies: HistoryDependencies,
   draft: ListedPack,
-  origin: Origin,
+  origin: DraftOrigin,
   signal: AbortSignal | undefined,
 ) {
   const { volume, archive } = dependencies;
-  const placeOf = ({ name }: ListedPack) => volume.control(`${PACKS_DIRECTORY}/${name}`);
+  const locationOf = ({ name }: ListedPack) => volume.control(`${PACKS_DIRECTORY}/${name}`);
   let pack = draft;
   try {
-    if (currentTask()?.pausable) await yieldToInstant(dependencies.archive.manifests, signal);
+    if (currentTask()?.pausable) await yieldToCut(dependencies.archive.manifests, signal);
     // After a power cut, a pack that is ahead of the manifest would prove a loss.
     const { manifest } = await archive.manifests.durable();
     const { generation } = manifest;
     if (generation !== origin.manifest.generation && !(await stillFits(dependencies, origin, manifest)))
       throw new OvertakenError();
     pack = { ...draft, name: nameIn(generation, draft.name) };
-    await renameOnce(volume, placeOf(draft), placeOf(pack));
+    await renameOnce(volume, locationOf(draft), locationOf(pack));
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     return { pack, generation };
   } catch (error) {
@@ -72,14 +72,14 @@ export async function bringForward(
 }
 
 /** The draft outlasts the packing of an instant, whereas its swap would make that begin again. */
-async function yieldToInstant(manifests: Manifests, signal: AbortSignal | undefined): Promise<void> {
+async function yieldToCut(manifests: Manifests, signal: AbortSignal | undefined): Promise<void> {
   const { instant } = (await manifests.current()).manifest;
   if (!instant?.struck) return;
   const makerIn = ({ manifest }: Current) => (manifest.instant?.id === instant.id ? instant.incarnation : undefined);
-  await waitForReplica("instant", { msMax: INSTANT_WAIT_MS, signal }, () => manifests.current(), makerIn);
+  await waitForReplica("instant", { msMax: CUT_WAIT_MS, signal }, () => manifests.current(), makerIn);
 }
 
-async function stillFits({ archive }: HistoryDependencies, origin: Origin, now: Manifest): Promise<boolean> {
+async function stillFits({ archive }: HistoryDependencies, origin: DraftOrigin, now: Manifest): Promise<boolean> {
   const { manifest, sources, going } = origin;
   const added = new Map(now.packs.map((pack) => [pack.name, pack]));
   for (const { name, expired } of manifest.packs) {
@@ -88,6 +88,6 @@ async function stillFits({ archive }: HistoryDependencies, origin: Origin, now: 
     // The draft may borrow from any pack that counted (H15).
     if (!added.delete(name)) return false;
   }
-  const loans = await loansFrom(archive.packs, { ...now, packs: [...added.values()] }, going);
-  return now.format === manifest.format && loans.length === 0;
+  const deltas = await deltasOn(archive.packs, { ...now, packs: [...added.values()] }, going);
+  return now.format === manifest.format && deltas.length === 0;
 }

@@ -1,21 +1,21 @@
 import { memory } from "../../memory/budget.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
+import { deltasOn, memberOf } from "../deltas/dependents.js";
+import { type AddWhole, DeltaRebaser } from "../deltas/rebaser.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { loansFrom, memberOf } from "../loans/borrowers.js";
-import { type AddWhole, Relending } from "../loans/relending.js";
-import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
+import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
 import type { StoredPath } from "../packs/stored-path.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type RetentionPlan, sumOf } from "../retention/plan.js";
-import { assertStillExpired, type Expired } from "../retention/retention.js";
+import { assertStillExpired, type ExpiredChange } from "../retention/retention.js";
 import { Layouts } from "../store/layouts.js";
 import { fromReceipt } from "../store/receipt.js";
 import { objectOf, objectsOf } from "../writers/loose.js";
 import { type Bytes, gapOf, idOf, NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
-import { publish } from "../writers/new-table.js";
+import { commitPacks } from "../writers/new-table.js";
 import { halvesOf } from "./halves.js";
 import { bringForward, draftNameOf, draftsUnderWay } from "./rewrite-draft.js";
 import { salvageTables } from "./salvage.js";
@@ -26,10 +26,10 @@ export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undef
 export interface Rewrite {
   readonly sources: readonly ListedPack[];
   /** The changes of the sources to leave out, and the plan by which they have expired. */
-  readonly expired: readonly Expired[];
+  readonly expired: readonly ExpiredChange[];
   readonly plan?: RetentionPlan | undefined;
   /** The expired changes of the sources that stay for now. */
-  readonly deferred?: Tally | undefined;
+  readonly deferred?: PackTally | undefined;
   /** The revisions go whatever the policies say, and may be one of the two of a change. */
   readonly isErasure?: boolean;
   /** Leaves out of a manifest the holds and snapshots that do not keep `expired`. */
@@ -55,13 +55,13 @@ export interface Rewrite {
  */
 export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
   const names = new Set(wanted.sources.map(({ name }) => name));
-  const { manifest, bytesFreed, replaced } = await handOver(dependencies, first, names, wanted);
+  const { manifest, bytesFreed, replaced } = await rebaseDependents(dependencies, first, names, wanted);
   const last = await replace(dependencies, manifest, wanted, wanted.expired);
   return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
 }
 
 /** Writes the packs anew that borrow from what has expired, but for those of `names`. Returns the manifest after that. */
-export async function handOver(
+export async function rebaseDependents(
   dependencies: HistoryDependencies,
   first: Manifest,
   names: ReadonlySet<string>,
@@ -69,17 +69,18 @@ export async function handOver(
 ) {
   const { packs, manifests } = dependencies.archive;
   const replaced = new Map<string, ListedPack>();
-  let [manifest, bytesFreed] = [first, 0];
+  let manifest = first;
+  let bytesFreed = 0;
   // The first heir comes last. Once it has its copy, the others could not tell any more that they share its bytes.
-  const loans = (await loansFrom(packs, first, wanted.expired)).sort(
-    (left, right) => left.borrower.revision - right.borrower.revision,
+  const deltas = (await deltasOn(packs, first, wanted.expired)).sort(
+    (left, right) => left.dependent.revision - right.dependent.revision,
   );
-  for (const borrowing of [...new Set(loans.map(({ pack }) => pack))].reverse()) {
-    if (names.has(borrowing.name)) continue;
+  for (const dependentPack of [...new Set(deltas.map(({ pack }) => pack))].reverse()) {
+    if (names.has(dependentPack.name)) continue;
     const { throttle, nowMs } = wanted;
-    const alone = { sources: [borrowing], expired: [], gathers: false, throttle, nowMs };
+    const alone = { sources: [dependentPack], expired: [], gathers: false, throttle, nowMs };
     const handed = await replace(dependencies, manifest, alone, wanted.expired);
-    replaced.set(borrowing.name, handed.written);
+    replaced.set(dependentPack.name, handed.written);
     bytesFreed += handed.bytesFreed;
     ({ manifest } = await manifests.current());
     if (manifest.generation !== handed.generation) throw new OvertakenError();
@@ -92,7 +93,7 @@ async function replace(
   dependencies: HistoryDependencies,
   manifest: Manifest,
   wanted: Rewrite,
-  going: readonly Expired[],
+  going: readonly ExpiredChange[],
 ) {
   const { sources, expired, plan, isErasure, throttle, nowMs } = wanted;
   const names = new Set(sources.map(({ name }) => name));
@@ -105,7 +106,7 @@ async function replace(
   const { found, isNewlyLost } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
   const origin = { manifest, sources: names, going };
   const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin, throttle.signal);
-  await publish(dependencies, [written], (before) => {
+  await commitPacks(dependencies, [written], (before) => {
     const now = successorOf(before, generation);
     assertStillExpired(wanted.keepers?.(now) ?? now, isErasure ? now.policies : plan?.manifest.policies, expired);
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
@@ -159,12 +160,12 @@ export async function copyInto(
     return isLost ? "lost" : added;
   };
   const hasCopy = copyOf && (async (content: Content, path: FilePath) => (await copyOf(content, path)) !== undefined);
-  const relending = new Relending(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
+  const rebaser = new DeltaRebaser(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
   const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
     // The receipt leads a sweep to a loose content, and knows only the change as a whole.
     const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
-    return object ? pack.leave(content, object) : await relending.add(idOf(of.record, which), content, of[which]);
+    return object ? pack.leave(content, object) : await rebaser.add(idOf(of.record, which), content, of[which]);
   };
   for (const path of [...paths.keys()].sort()) {
     const held = paths.get(path)!.map((each) => ("decode" in each ? each.decode() : each));

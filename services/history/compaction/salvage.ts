@@ -10,7 +10,7 @@ import type { Packs } from "../packs/packs.js";
 import { salvageTable } from "../packs/salvaged-table.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { Bytes } from "../writers/new-pack.js";
-import { keepObjects } from "./remains.js";
+import { keepObjects } from "./quarantine.js";
 
 const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);
 

@@ -1,9 +1,9 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { fromReserve, isFull } from "../../volume/spending.js";
+import { fromReserve, isFull } from "../../volume/reserve-use.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { ListedPack, Tally } from "../manifest/manifest.js";
+import type { ListedPack, PackTally } from "../manifest/manifest.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { Expired } from "../retention/retention.js";
+import type { ExpiredChange } from "../retention/retention.js";
 import { packBytesOf } from "./step-size.js";
 
 /** A step that does not fit is followed by one of this share of its size, down to about one record. */
@@ -12,8 +12,8 @@ const STEP_BYTES_MIN = 16 * 1024;
 const STEP_BYTES_MAX = 64 * 1024 * 1024;
 
 /** What the parts of one run share. */
-export interface Run {
-  readonly steps: Steps;
+export interface CompactionRun {
+  readonly steps: StepSizer;
   readonly throttle: Throttle;
   readonly nowMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -26,10 +26,10 @@ export interface Run {
  *       ↓     a step finds the volume full
  *     tight   steps use the reserve, merge nothing, and copy neither objects nor what has expired; a failure makes them smaller
  */
-export class Steps {
+export class StepSizer {
   isTight = false;
   /** Set if the run applies retention. Tight steps then leave out what has expired in `tree`, and report that. */
-  expiry: { readonly tree: string; onRemoved(change: Expired): void } | undefined;
+  expiry: { readonly tree: string; onRemoved(change: ExpiredChange): void } | undefined;
   /** How many packs' worth of records such a step takes. Each step costs spares, so it tries many at first. */
   private reach = 16;
   /** The most that a step copies from journals. */
@@ -81,7 +81,7 @@ export class Steps {
   }
 
   /** Whether the room outside the reserve holds no step. */
-  async isCramped(): Promise<boolean> {
+  async isLowOnSpace(): Promise<boolean> {
     return this.isTight && (await this.dependencies.reserve.freeBytes()) < this.packBytesMax;
   }
 
@@ -93,14 +93,17 @@ export class Steps {
 }
 
 /** About how much a rewrite of `packs` has to write. */
-export function keptBytesOf(packs: readonly ListedPack[], expiredIn: (pack: ListedPack) => Tally | undefined): number {
+export function keptBytesOf(
+  packs: readonly ListedPack[],
+  expiredIn: (pack: ListedPack) => PackTally | undefined,
+): number {
   let keptBytes = 0;
   for (const pack of packs)
     keptBytes += Math.min(pack.sizeBytes, pack.logicalBytes - (expiredIn(pack)?.sizeBytes ?? 0));
   return keptBytes;
 }
 
-export function noRoomFor(keptBytes: number, cause: unknown): VolumeFullError {
+export function noSpaceForCompaction(keptBytes: number, cause: unknown): VolumeFullError {
   const mib = Math.ceil(keptBytes / 1024 ** 2) || 1;
   const what = `One pack cannot be pruned: what has to be copied out of it, about ${mib} MiB or a whole file, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
   const advice = "choose a policy that keeps less, delete files or free other space, then try again";

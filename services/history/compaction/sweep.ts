@@ -6,23 +6,23 @@ import { ownerOf } from "../../storage/objects/store.js";
 import { DoubtError, keepFound } from "../../storage/protocol/found.js";
 import { namesIn, removeTree } from "../../storage/protocol/names.js";
 import { inEachRoot } from "../../volume/history-root.js";
-import { unlessFull } from "../../volume/spending.js";
+import { unlessFull } from "../../volume/reserve-use.js";
 import { unless } from "../../volume/volume.js";
-import { TREES } from "../claims/workplace.js";
+import { TREES } from "../claims/work-dir.js";
 import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { assertCurrent } from "../manifest/evidence.js";
-import { withoutExpired } from "../manifest/keeping.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import { MANIFESTS, numberOf } from "../manifest/manifests.js";
+import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { claimOf, isUncommitted } from "../manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { isLoose } from "../writers/loose.js";
 import { DRAFT } from "../writers/new-table.js";
 import { isMarkerOfAny } from "../writers/tentative.js";
 import { hasLostEnd } from "./lost-ends.js";
+import { keepUnrecorded } from "./quarantine.js";
 import { Redundancy } from "./redundancy.js";
-import { keepUnrecorded } from "./remains.js";
 import { draftsUnderWay, isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
@@ -62,7 +62,7 @@ export class Sweep {
     this.before = manifest;
     for (const fenced of inEachRoot(this.dependencies.volume, "fenced"))
       await this.remove(fenced, async (each) => each.endsWith(".spill") || (await this.isOfClosed(each.split(".")[0])));
-    await this.remove(TREES, (each) => this.isDeadWorkplace(each));
+    await this.remove(TREES, (each) => this.isDeadWorkDir(each));
     await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;
   }
@@ -88,7 +88,7 @@ export class Sweep {
   }
 
   /** The manifest comes second: a closed incarnation gets no claim to its commit. */
-  private async isDeadWorkplace(name: string): Promise<boolean> {
+  private async isDeadWorkDir(name: string): Promise<boolean> {
     if (!(await this.isOfClosed(name.split(".")[0]))) return false;
     return !claimOf((await this.dependencies.archive.manifests.durable()).manifest, name);
   }
@@ -187,13 +187,13 @@ export class Sweep {
     const empty = new Set<string>();
     for (const [name, { isOver, foreignAborts }] of Object.entries(manifest.journals))
       if (isOver && !there.has(name) && foreignAborts.length === 0) empty.add(name);
-    const offer = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
-    if (lapsed.size + empty.size === 0 && !offer && withoutExpired(manifest, nowMs) === manifest) return;
+    const reservation = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
+    if (lapsed.size + empty.size === 0 && !reservation && withoutExpired(manifest, nowMs) === manifest) return;
     // Another sweep may have removed those journals and not synced that yet.
     await checkpoints.syncNames();
     await archive.manifests.update((now) => ({
       ...withoutExpired(now, nowMs),
-      offer: now.offer?.id === offer?.id ? undefined : now.offer,
+      offer: now.offer?.id === reservation?.id ? undefined : now.offer,
       holds: now.holds.filter(({ id, incarnation }) => !lapsed.has(`${id} ${incarnation}`)),
       journals: Object.fromEntries(Object.entries(now.journals).filter(([name]) => !empty.has(name))),
     }));
@@ -231,6 +231,7 @@ export class Sweep {
 
 /** Whether the file `name` of a journal is a segment that lies wholly before the mark. */
 function isPacked({ journals }: Manifest, incarnation: IncarnationId, name: string): boolean {
-  const [mark, segment] = [journals[incarnation], segmentOf(name)];
+  const mark = journals[incarnation];
+  const segment = segmentOf(name);
   return mark !== undefined && segment !== undefined && (mark.isOver || segment < mark.at.segment);
 }

@@ -1,12 +1,12 @@
 import { VolumeUnavailableError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { Serial } from "../../model/serial.js";
-import { type Patience, pause } from "../../model/waiting.js";
+import { pause, type RetryLimits } from "../../model/waiting.js";
 import type { WaitName } from "../../scheduler/table.js";
-import { waitFor, waitForReplica } from "../../scheduler/waits.js";
+import { waitForReplica, waitInTask } from "../../scheduler/waits.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { unlessFull } from "../../volume/spending.js";
+import { unlessFull } from "../../volume/reserve-use.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { Current, Manifests } from "../manifest/manifests.js";
@@ -76,7 +76,7 @@ export class Barrier {
     if (barrier > this.sealedFor) {
       await batons.gate.drained();
       await this.sealSegment();
-      checkpointer.vouch(barrier);
+      checkpointer.acknowledge(barrier);
       this.sealedFor = barrier;
       batons.forgetGuesses();
     }
@@ -164,7 +164,7 @@ export class Barrier {
           makerIn,
         );
       else {
-        await waitFor("note", () => pause(PAUSE_MS, signal));
+        await waitInTask("note", () => pause(PAUSE_MS, signal));
         await this.untilNoted(await this.announce(), untilMs + waitMs, signal);
       }
     }
@@ -186,14 +186,14 @@ export class Barrier {
   }
 }
 
-/** Repeats `look` while it finds a replica in the way. Throws that finding when the patience has ended. */
+/** Repeats `probe` while it finds a replica in the way. Throws that finding when the patience has ended. */
 export async function unlessHeld<T>(
   wait: WaitName,
-  patience: Pick<Patience, "msMax" | "signal">,
-  look: () => Promise<T | BarrierHeldError>,
+  retryLimits: Pick<RetryLimits, "msMax" | "signal">,
+  probe: () => Promise<T | BarrierHeldError>,
 ): Promise<T> {
   const replicaIn = (found: unknown) => (found instanceof BarrierHeldError ? found.incarnation : undefined);
-  const found = await waitForReplica(wait, patience, look, replicaIn);
+  const found = await waitForReplica(wait, retryLimits, probe, replicaIn);
   if (found instanceof BarrierHeldError) throw found;
   return found;
 }

@@ -16,11 +16,11 @@ import { batonOfManifest } from "../manifest/manifests.js";
 import { claimAt, isClaimed } from "../manifest/tree-claim.js";
 import type { Archive } from "../store/archive.js";
 import { endPause } from "./barrier.js";
-import { declineOffer, isOffered } from "./offer.js";
+import { cancelReservation, hasReservation } from "./reservation.js";
 
 /** The longest that the upgrade holds changes back, also if its replica dies. */
 export const PAUSE_MS_MAX = 10_000;
-const PAUSE_LOOK_MS = 25;
+const PAUSE_POLL_MS = 25;
 
 /** Answers for cold paths from the manifest and its head tables. */
 export class ColdHeads implements ColdPaths {
@@ -80,7 +80,7 @@ export class ColdHeads implements ColdPaths {
     const barrier = this.known.paused as number;
     if (this.pause?.barrier !== barrier) this.pause = { barrier, sinceMs: performance.now() };
     if (performance.now() - this.pause.sinceMs > PAUSE_MS_MAX) await endPause(this.archive.manifests, barrier);
-    else await sleep(PAUSE_LOOK_MS);
+    else await sleep(PAUSE_POLL_MS);
     await this.refresh();
   }
 
@@ -107,7 +107,7 @@ export class ColdHeads implements ColdPaths {
         continue;
       }
       // So may the maker of an offer.
-      if (isOffered(manifest, path)) await declineOffer(manifests, path);
+      if (hasReservation(manifest, path)) await cancelReservation(manifests, path);
       // A change must not build on a manifest that a power cut could take back, also if that has no head for the path.
       if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
       const { durableName } = this;
@@ -119,8 +119,8 @@ export class ColdHeads implements ColdPaths {
   async guess(path: FilePath): Promise<ColdGuess | undefined> {
     const { manifests } = this.archive;
     const { name, manifest } = manifests.known;
-    if (name !== this.durableName || isOffered(manifest, path) || isClaimed(manifest, path)) return undefined;
-    const witness = this.forLane(batonOfManifest(name));
+    if (name !== this.durableName || hasReservation(manifest, path) || isClaimed(manifest, path)) return undefined;
+    const witness = this.forFastPath(batonOfManifest(name));
     if (witness === undefined) return undefined;
     // `headForWriter` meets the same failure, and reports it.
     const head = await this.headOf(path).catch(() => undefined);
@@ -128,7 +128,7 @@ export class ColdHeads implements ColdPaths {
   }
 
   /** The volume's thread knows only `.safefile`, and cannot get past the caches of a network file system. */
-  private forLane(name: string): string | undefined {
+  private forFastPath(name: string): string | undefined {
     const { volume } = this;
     if (volume.roots?.history.kind === "network") return undefined;
     return volume.roots && threadVolumes.has(volume) ? volume.control(name).at : name;

@@ -126,14 +126,14 @@ export class Retirement {
 
   private async goalOf({ barrier, goal: first }: Round, signal?: AbortSignal): Promise<Goal | BarrierHeldError> {
     const { reserve, limits } = this.dependencies;
-    const look = async () => {
+    const probe = async () => {
       await this.barrier.note();
       const goal = first ?? (await this.barrier.goalOf(barrier));
       // What fills the volume may be the batons, or the unsealed journal of another replica (I20).
-      return { goal, awaited: goal instanceof BarrierHeldError && (await reserve.isPressed()) ? goal : undefined };
+      return { goal, awaited: goal instanceof BarrierHeldError && (await reserve.isNearlyFull()) ? goal : undefined };
     };
-    const patience = { msMax: BEATS_MAX * limits.heartbeatMs, signal };
-    return (await waitForReplica("note", patience, look, ({ awaited }) => awaited?.incarnation)).goal;
+    const retryLimits = { msMax: BEATS_MAX * limits.heartbeatMs, signal };
+    return (await waitForReplica("note", retryLimits, probe, ({ awaited }) => awaited?.incarnation)).goal;
   }
 
   /** Reports a round that has waited too long for the same replica. */

@@ -5,7 +5,7 @@ const BITS_PER_KEY = 12;
 const PROBES = 8;
 
 /** FNV-1a with 32 bits, then the final mix of MurmurHash3. */
-export function hashOf(key: string): number {
+export function bloomHashOf(key: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

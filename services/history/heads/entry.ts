@@ -8,33 +8,35 @@ import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 /** The stored number of a type is its index here. */
 const TYPES = ["forgotten", "nothing", "file", "directory", "link"] as const;
 /** Bits beside the type. Only with the feature `exact-trees`. */
-const [CHANGING, LINKED, UNSTEADY] = [0x20, 0x40, 0x80];
+const CHANGING = 0x20;
+const LINKED = 0x40;
+const UNSTEADY = 0x80;
 const FIXED_BYTES = 74;
 const NS = 1_000_000_000n;
 const NO_DIGEST = new Uint8Array();
 
 /** An entry as a table holds it. Merges move rows without decoding them. */
-export interface Row {
+export interface HeadRow {
   /** One character for each byte of the path in UTF-8, so that keys compare as those bytes do. */
   readonly key: string;
   readonly value: Buffer;
 }
 
-export const keyOf = (path: string): string =>
+export const headKeyOf = (path: string): string =>
   Buffer.byteLength(path) === path.length ? path : Buffer.from(path).toString("latin1");
 
 export const pathOfKey = (key: string): FilePath =>
   (Buffer.byteLength(key) === key.length ? key : Buffer.from(key, "latin1").toString()) as FilePath;
 
-export const byKey = (left: Pick<Row, "key">, right: Pick<Row, "key">): number =>
+export const byKey = (left: Pick<HeadRow, "key">, right: Pick<HeadRow, "key">): number =>
   left.key < right.key ? -1 : Number(left.key > right.key);
 
-export const isForgotten = ({ value }: Row): boolean => value[0] === 0;
+export const isForgotten = ({ value }: HeadRow): boolean => value[0] === 0;
 /** Whether the path is deleted or forgotten. */
-export const isGone = ({ value }: Row): boolean => value[0]! <= 1;
-export const dueMsOf = ({ value }: Row): number => value.readDoubleLE(1);
+export const isTombstone = ({ value }: HeadRow): boolean => value[0]! <= 1;
+export const dueMsOf = ({ value }: HeadRow): number => value.readDoubleLE(1);
 
-export function toRow(entry: HeadEntry): Row {
+export function toRow(entry: HeadEntry): HeadRow {
   const { operation, sha256 } = entry;
   const value = Buffer.allocUnsafe(FIXED_BYTES + operation.length + sha256.length);
   const bits = (entry.wasChanging ? CHANGING : 0) | (entry.isLinked ? LINKED : 0) | (entry.isUnsteady ? UNSTEADY : 0);
@@ -50,10 +52,10 @@ export function toRow(entry: HeadEntry): Row {
   value.writeUInt8(operation.length, 73);
   value.write(operation, FIXED_BYTES, "latin1");
   value.set(sha256, FIXED_BYTES + operation.length);
-  return { key: keyOf(entry.path), value };
+  return { key: headKeyOf(entry.path), value };
 }
 
-export function fromRow({ key, value }: Row): HeadEntry {
+export function fromRow({ key, value }: HeadRow): HeadEntry {
   const bits = value.readUInt8(0);
   const type = TYPES[bits & ~(CHANGING | LINKED | UNSTEADY)];
   if (!type) throw new RangeError(`a head table has the type ${value[0]}, which this version does not know`);

@@ -3,7 +3,7 @@ import { type FilePath, isWithin } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { PackRef } from "../packs/pack.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
-import { byKey, entryOf, fromRow, keyOf, laterOf, type Row, toRow } from "./entry.js";
+import { byKey, entryOf, fromRow, type HeadRow, headKeyOf, laterOf, toRow } from "./entry.js";
 
 /** One pass over all packs brings this many heads. */
 const ROWS_MAX = 100_000;
@@ -23,7 +23,7 @@ export async function* headsOfPack(packs: Packs, ref: PackRef, scan: ScanOptions
   for await (const { changes } of packs.paths(ref, scan)) if (changes[0]) yield entryOf(changes[0].record);
 }
 
-export const laterRow = (kept: Row, other: Row): Row => {
+export const laterRow = (kept: HeadRow, other: HeadRow): HeadRow => {
   const entry = fromRow(kept);
   return laterOf(entry, fromRow(other)) === entry ? kept : other;
 };
@@ -31,11 +31,11 @@ export const laterRow = (kept: Row, other: Row): Row => {
 /** The heads of a tree from `fromKey` on, in order. Packs may be sorted by hash, so each list reads them all. */
 export async function* rowsInPacks(packs: Packs, refs: readonly PackRef[], tree: string, fromKey: string) {
   for (let from: string | undefined = fromKey; from !== undefined; ) {
-    let found = new Map<string, Row>();
+    let found = new Map<string, HeadRow>();
     let toKey: string | undefined;
     for (const ref of refs)
       for await (const entry of headsOfPack(packs, ref, {})) {
-        const key = keyOf(entry.path);
+        const key = headKeyOf(entry.path);
         if (key < from || (toKey !== undefined && key >= toKey) || !isWithin(entry.path, tree)) continue;
         const kept = found.get(key);
         found.set(key, kept ? laterRow(kept, toRow(entry)) : toRow(entry));

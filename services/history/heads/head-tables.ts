@@ -5,9 +5,9 @@ import type { Manifests } from "../manifest/manifests.js";
 import { isPackDamage } from "../packs/failures.js";
 import type { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row, toRow } from "./entry.js";
+import { fromRow, type HeadRow, headKeyOf, isForgotten, isTombstone, laterOf, toRow } from "./entry.js";
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
-import { merged } from "./merged.js";
+import { mergeSorted } from "./merged.js";
 import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
 
 export type TableDamage = PackDamagedError | PackMissingError;
@@ -19,7 +19,7 @@ export const isTableDamage = (error: unknown): error is TableDamage =>
  * Answers with the newest packed change of each path, from the tables of a manifest: the newest table that has a path
  * counts. A table that does not read never means "no such path". The packs answer in its place (H13).
  *
- * Calls throw the errors of packs, also when the manifest is out of date. `Archive.steadily` repeats those.
+ * Calls throw the errors of packs, also when the manifest is out of date. `Archive.withManifestRetry` repeats those.
  */
 export class HeadTables {
   readonly reader: TableReader;
@@ -35,7 +35,7 @@ export class HeadTables {
 
   /** Undefined for a path of which nothing is packed, or that is forgotten. */
   async find(manifest: Manifest, path: FilePath): Promise<HeadEntry | undefined> {
-    const key = keyOf(path);
+    const key = headKeyOf(path);
     let asksPacks = !manifest.heads;
     let entry: HeadEntry | undefined;
     for (let at = (manifest.heads?.length ?? 0) - 1; at >= 0 && !entry; at--) {
@@ -60,9 +60,9 @@ export class HeadTables {
   }
 
   /** The same in runs, and not decoded. A run may be empty. */
-  async *rowsWithin(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<Row[]> {
-    const treeKey = keyOf(tree);
-    const afterKey = keyOf(after);
+  async *rowsWithin(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadRow[]> {
+    const treeKey = headKeyOf(tree);
+    const afterKey = headKeyOf(after);
     // Names such as `tree.old` sort between a tree and its files.
     const own = treeKey > afterKey && (await this.find(manifest, tree as FilePath));
     if (own) yield [toRow(own)];
@@ -72,11 +72,11 @@ export class HeadTables {
       const range = { ...scan, fromKey, toKey };
       const tables = manifest.heads ?? [];
       const rows = asksPacks
-        ? merged(
+        ? mergeSorted(
             [this.whatReads(manifest, tables, range), rowsInPacks(this.packs, manifest.packs, tree, fromKey)],
             laterRow,
           )
-        : merged(tables.map((table) => this.reader.scan(table, range)));
+        : mergeSorted(tables.map((table) => this.reader.scan(table, range)));
       try {
         for await (const some of rows) {
           yield some.filter((row) => !isForgotten(row));
@@ -91,10 +91,10 @@ export class HeadTables {
   }
 
   /** The rows of `tables` without those of damaged blocks. As in `find`, only the packs tell of deletions then. */
-  async *whatReads(manifest: Manifest, tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<Row[]> {
+  async *whatReads(manifest: Manifest, tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<HeadRow[]> {
     const isInDoubt = manifest.erasures !== undefined && this.damageIn(manifest).length > 0;
-    for await (const rows of merged(tables.map((table) => this.salvaged(table, scan))))
-      yield isInDoubt ? rows.filter((row) => !isGone(row)) : rows;
+    for await (const rows of mergeSorted(tables.map((table) => this.salvaged(table, scan))))
+      yield isInDoubt ? rows.filter((row) => !isTombstone(row)) : rows;
   }
 
   /** The damage that this replica has met in the tables of `manifest`. */
@@ -115,7 +115,7 @@ export class HeadTables {
     this.damaged.set(error.pack, error);
   }
 
-  private async *salvaged(table: ListedTable, scan: TableScan): AsyncGenerator<Row[]> {
+  private async *salvaged(table: ListedTable, scan: TableScan): AsyncGenerator<HeadRow[]> {
     const found: TableDamage[] = [];
     try {
       yield* this.reader.scan(table, { ...scan, onDamage: (error) => (found[0] ??= error) });

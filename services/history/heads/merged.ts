@@ -1,8 +1,8 @@
-import type { Row } from "./entry.js";
+import type { HeadRow } from "./entry.js";
 
 interface Cursor {
-  readonly source: AsyncIterator<readonly Row[]>;
-  rows: readonly Row[];
+  readonly source: AsyncIterator<readonly HeadRow[]>;
+  rows: readonly HeadRow[];
   at: number;
 }
 
@@ -10,10 +10,10 @@ interface Cursor {
  * Merges sorted sources, oldest first, into one. `pick` chooses between two rows of one key. It holds one list of each
  * source in memory.
  */
-export async function* merged(
-  sources: readonly AsyncIterable<readonly Row[]>[],
-  pick: (older: Row, newer: Row) => Row = (_older, newer) => newer,
-): AsyncGenerator<Row[]> {
+export async function* mergeSorted(
+  sources: readonly AsyncIterable<readonly HeadRow[]>[],
+  pick: (older: HeadRow, newer: HeadRow) => HeadRow = (_older, newer) => newer,
+): AsyncGenerator<HeadRow[]> {
   let cursors: Cursor[] = sources.map((source) => ({ source: source[Symbol.asyncIterator](), rows: [], at: 0 }));
   for (;;) {
     for (const cursor of cursors)
@@ -24,9 +24,9 @@ export async function* merged(
       }
     cursors = cursors.filter(({ rows, at }) => at < rows.length);
     if (cursors.length === 0) return;
-    const rows: Row[] = [];
+    const rows: HeadRow[] = [];
     for (let hasAll = true; hasAll; ) {
-      let least: Row | undefined;
+      let least: HeadRow | undefined;
       for (const cursor of cursors) {
         const row = cursor.rows[cursor.at]!;
         if (!least || row.key < least.key) least = row;

@@ -7,13 +7,13 @@
  */
 
 import { firstIndex } from "../../model/search.js";
-import type { Row } from "./entry.js";
+import type { HeadRow } from "./entry.js";
 
 const HEADER_BYTES = 4;
 
-export const bytesOfRow = ({ key, value }: Row): number => HEADER_BYTES + key.length + value.length;
+export const bytesOfRow = ({ key, value }: HeadRow): number => HEADER_BYTES + key.length + value.length;
 
-export function encodePage(rows: readonly Row[]): Buffer {
+export function encodePage(rows: readonly HeadRow[]): Buffer {
   const raw = Buffer.allocUnsafeSlow(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
   let at = 0;
   for (const { key, value } of rows) {
@@ -25,7 +25,7 @@ export function encodePage(rows: readonly Row[]): Buffer {
   return raw;
 }
 
-export class Page {
+export class TablePage {
   private readonly starts: number[] = [];
 
   constructor(private readonly raw: Buffer) {
@@ -41,7 +41,7 @@ export class Page {
     return this.raw.buffer.byteLength + 8 * this.length;
   }
 
-  at(index: number): Row {
+  at(index: number): HeadRow {
     const key = this.keyAt(index);
     return { key, value: this.raw.subarray(this.starts[index]! + HEADER_BYTES + key.length, this.starts[index + 1]) };
   }

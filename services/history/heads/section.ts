@@ -3,11 +3,11 @@
  * their entries. The directory of a table lists only sections, so a reader never holds the place of every leaf.
  */
 import { type Block, BlockKind } from "../packs/block.js";
-import type { Row } from "./entry.js";
+import type { HeadRow } from "./entry.js";
 
 const VALUE_BYTES = 54;
 
-export const leafRow = ({ lastKey, number, offset, length, dueMs, sha256 }: Block): Row => {
+export const leafRow = ({ lastKey, number, offset, length, dueMs, sha256 }: Block): HeadRow => {
   const value = Buffer.alloc(VALUE_BYTES);
   value.writeUInt32LE(number, 0);
   value.writeUIntLE(offset, 4, 6);
@@ -17,7 +17,7 @@ export const leafRow = ({ lastKey, number, offset, length, dueMs, sha256 }: Bloc
   return { key: lastKey, value };
 };
 
-export const leafOf = ({ key, value }: Row): Block => ({
+export const leafBlockOf = ({ key, value }: HeadRow): Block => ({
   kind: BlockKind.heads,
   firstKey: "",
   lastKey: key,

@@ -4,10 +4,10 @@ import { PackDamagedError, type PackRef } from "../packs/pack.js";
 import type { PackFile } from "../packs/pack-file.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { blocksWith } from "../packs/table.js";
-import { hashOf, mayHold } from "./bloom.js";
-import type { Row } from "./entry.js";
-import { Page } from "./page.js";
-import { leafOf } from "./section.js";
+import { bloomHashOf, mayHold } from "./bloom.js";
+import type { HeadRow } from "./entry.js";
+import { TablePage } from "./page.js";
+import { leafBlockOf } from "./section.js";
 
 /** A scan reads one leaf, then twice as many each time up to this. So a short one reads little. */
 const LEAVES_AHEAD_MAX = 32;
@@ -27,23 +27,23 @@ export interface TableScan extends ScanOptions {
 
 /** Reads single head tables. Each method may throw the errors of packs. */
 export class TableReader {
-  private readonly sections = new Cache<string, Page>("headSections", { unitsOf: (page) => page.memoryBytes });
-  private readonly leaves = new Cache<string, Page>("headLeaves", { unitsOf: (page) => page.memoryBytes });
+  private readonly sections = new Cache<string, TablePage>("headSections", { unitsOf: (page) => page.memoryBytes });
+  private readonly leaves = new Cache<string, TablePage>("headLeaves", { unitsOf: (page) => page.memoryBytes });
 
   constructor(private readonly packs: Packs) {}
 
-  async find(table: PackRef, key: string): Promise<Row | undefined> {
+  async find(table: PackRef, key: string): Promise<HeadRow | undefined> {
     const file = await this.packs.file(table);
     const [block] = blocksWith(file.blocks, { firstKey: key, lastKey: key });
     const section = block && (await this.cached(file, block));
-    if (!section || !mayHold(section.at(0).value, hashOf(key))) return undefined;
-    const leaf = await this.cached(file, leafOf(section.at(section.search(key))));
+    if (!section || !mayHold(section.at(0).value, bloomHashOf(key))) return undefined;
+    const leaf = await this.cached(file, leafBlockOf(section.at(section.search(key))));
     const row = leaf.at(leaf.search(key));
     return row.key === key ? row : undefined;
   }
 
   /** The rows of a range, in order. No list is empty. */
-  async *scan(table: PackRef, scan: TableScan = {}): AsyncGenerator<Row[]> {
+  async *scan(table: PackRef, scan: TableScan = {}): AsyncGenerator<HeadRow[]> {
     const { fromKey = "", toKey = END_KEY, wants = () => true, throttle, onDamage } = scan;
     const file = await this.packs.file(table);
     const skipped = (error: unknown): undefined => {
@@ -60,7 +60,7 @@ export class TableReader {
         const run = takeRun(leaves, Math.min(aheadMax, ahead || 1));
         const reading = ahead === 0 ? Promise.all([this.cached(file, run[0]!)]) : pagesOf(file, run);
         ahead = Math.min(aheadMax, 2 * ahead || 1);
-        const rows: Row[] = [];
+        const rows: HeadRow[] = [];
         for (const page of (await reading.catch(skipped)) ?? [])
           for (let at = page.search(fromKey), end = page.search(toKey); at < end; at++) rows.push(page.at(at));
         await throttle?.spend(run.reduce((sum, { length }) => sum + length, 0));
@@ -73,22 +73,22 @@ export class TableReader {
   async check(table: PackRef, spend: (sizeBytes: number) => Promise<void>): Promise<void> {
     const file = await this.packs.file(table);
     for (const block of file.blocks) {
-      const leaves = leavesIn(new Page(await file.read(block)), "", END_KEY);
+      const leaves = leavesIn(new TablePage(await file.read(block)), "", END_KEY);
       await file.checkRun(leaves);
       await spend(leaves.reduce((sum, { length }) => sum + length, block.length));
     }
   }
 
-  private cached(file: PackFile, block: Block): Promise<Page> {
+  private cached(file: PackFile, block: Block): Promise<TablePage> {
     const cache = block.kind === BlockKind.section ? this.sections : this.leaves;
-    return cache.load(`${file.ref.name}/${block.number}`, async () => new Page(await file.read(block)));
+    return cache.load(`${file.ref.name}/${block.number}`, async () => new TablePage(await file.read(block)));
   }
 }
 
-function leavesIn(section: Page, fromKey: string, toKey: string): Block[] {
+function leavesIn(section: TablePage, fromKey: string, toKey: string): Block[] {
   const leaves: Block[] = [];
   const last = Math.min(section.length - 1, section.search(toKey));
-  for (let at = Math.max(1, section.search(fromKey)); at <= last; at++) leaves.push(leafOf(section.at(at)));
+  for (let at = Math.max(1, section.search(fromKey)); at <= last; at++) leaves.push(leafBlockOf(section.at(at)));
   return leaves;
 }
 
@@ -99,5 +99,5 @@ function takeRun(leaves: Block[], countMax: number): Block[] {
   return leaves.splice(0, count);
 }
 
-const pagesOf = async (file: PackFile, run: readonly Block[]): Promise<Page[]> =>
-  (await file.readRun(run)).map((raw) => new Page(raw));
+const pagesOf = async (file: PackFile, run: readonly Block[]): Promise<TablePage[]> =>
+  (await file.readRun(run)).map((raw) => new TablePage(raw));

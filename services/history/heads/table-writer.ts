@@ -6,8 +6,8 @@ import { type BlockOptions, BlockWriter } from "../packs/block-writer.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import type { Throttle } from "../packs/throttle.js";
-import { filterOf, hashOf } from "./bloom.js";
-import { dueMsOf, type Row } from "./entry.js";
+import { bloomHashOf, filterOf } from "./bloom.js";
+import { dueMsOf, type HeadRow } from "./entry.js";
 import { bytesOfRow, encodePage } from "./page.js";
 import { leafRow } from "./section.js";
 import { TableReader } from "./table-reader.js";
@@ -25,7 +25,7 @@ export interface TableOptions extends Pick<BlockOptions, "volumeId" | "operation
 }
 
 /** Rows in the order of their keys, some at a time. */
-export type Rows = AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>;
+export type Rows = AsyncIterable<readonly HeadRow[]> | Iterable<readonly HeadRow[]>;
 
 /** Writes a table, makes it durable and reads it back. It holds one section in memory. A failure leaves no file. */
 export async function writeTable(packs: Packs, options: TableOptions, rows: Rows): Promise<ListedTable> {
@@ -53,7 +53,7 @@ export async function writeTable(packs: Packs, options: TableOptions, rows: Rows
 class TableWriter {
   private readonly facts = { entries: 0, dueMs: NEVER_MS };
   private lastKey = "";
-  private leaf: Row[] = [];
+  private leaf: HeadRow[] = [];
   private leafBytes = 0;
   /** Of the open section. */
   private firstKey = "";
@@ -65,12 +65,12 @@ class TableWriter {
     private readonly throttle: Throttle,
   ) {}
 
-  async add(rows: readonly Row[]): Promise<void> {
+  async add(rows: readonly HeadRow[]): Promise<void> {
     for (const row of rows) {
       assert(row.key > this.lastKey, "a table has each path once, in order");
       this.lastKey = row.key;
       this.firstKey ||= row.key;
-      this.hashes.push(hashOf(row.key));
+      this.hashes.push(bloomHashOf(row.key));
       this.leaf.push(row);
       this.leafBytes += bytesOfRow(row);
       if (this.leafBytes < LEAF_BYTES) continue;

@@ -17,7 +17,7 @@ export function needOf({ pins, holds }: Manifest): (head: Pick<HeadEntry, "path"
 }
 
 /** Tells whether `manifest` lets the path of a head be forgotten at `nowMs`. */
-export function lapseOf(manifest: Manifest, nowMs: number): (head: HeadEntry) => boolean {
+export function tombstoneExpiryOf(manifest: Manifest, nowMs: number): (head: HeadEntry) => boolean {
   const isNeeded = needOf(manifest);
   return (head) =>
     head.type === "nothing" && forgetMsOf(policyOf(manifest.policies, head.path), head) <= nowMs && !isNeeded(head);

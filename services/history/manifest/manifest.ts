@@ -20,12 +20,12 @@ export const joinedSpan = (span: Span, other = span): Span => ({
 });
 
 /** An estimate of what has expired in a pack, by retention's looks up to `atMs`. A change may be counted twice. */
-const Tally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
-export type Tally = z.infer<typeof Tally>;
+const PackTally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
+export type PackTally = z.infer<typeof PackTally>;
 
 /** The revisions that a pack has, and the paths of which it has revision 1 or its gap. So each path counts in one pack. */
-const Counts = z.object({ paths: whole, revisions: whole });
-export type Counts = z.infer<typeof Counts>;
+const PackCounts = z.object({ paths: whole, revisions: whole });
+export type PackCounts = z.infer<typeof PackCounts>;
 
 /** The earliest and the latest date of some operations. */
 const Times = z.object({ earliestMs: z.number(), latestMs: z.number() });
@@ -55,12 +55,12 @@ const ListedPack = z.object({
   /** False spares retention a look at its table of loans. Only in format 3. */
   hasLoans: z.boolean().optional(),
   /** Spares reports a look into the pack. Only in format 3. */
-  counts: Counts.optional(),
+  counts: PackCounts.optional(),
   /** Those of its receipts, which spare the log of a tree a look into the pack. Only in format 3. */
   times: Times.optional(),
   /** Repeats the flag in its header, so that maintenance opens no pack to choose its work. */
   isInPathOrder: z.literal(true).optional(),
-  expired: Tally.optional(),
+  expired: PackTally.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),
 });
@@ -163,7 +163,7 @@ const Manifest = z.strictObject({
   paused: whole.optional(),
   /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
   epochFloor: whole.optional(),
-  /** The cold paths about which a replica is deciding, by the starts of their hashes (offer.ts). */
+  /** The cold paths about which a replica is deciding, by the starts of their hashes (reservation.ts). */
   offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
   /** The large transactions under way. Only in format 3. */
   claims: z.array(TreeClaim).optional(),
@@ -173,7 +173,7 @@ const Manifest = z.strictObject({
   forgottenPacks: z.array(z.string()).optional(),
   /**
    * The instant for a snapshot that an incarnation is making. `id` and `struck` are barriers, and `spoiled` counts its
-   * earlier attempts (snapshots/instants.ts).
+   * earlier attempts (snapshots/consistent-cuts.ts).
    */
   instant: z
     .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
@@ -183,7 +183,7 @@ const Manifest = z.strictObject({
   /** The complete captures. Only with the feature `exact-trees`. */
   captures: z.array(StoredCaptures).optional(),
   policies: z.array(Policy).readonly(),
-  /** Unpacked moves whose policies have gone along already (retention/carrying.ts). */
+  /** Unpacked moves whose policies have gone along already (retention/policy-moves.ts). */
   carriedMoves: z.array(z.string()).optional(),
   pins: z.array(z.object({ path: z.string(), revision: whole })),
   holds: z.array(
@@ -241,7 +241,7 @@ export function packsOf({ packs }: Pick<Manifest, "packs">, operation: Operation
  * Sorts packs by their newest changes. A rewrite gives old changes a new pack, so its time says nothing. Request ids date
  * the recent packs, and incarnations, whose ids begin with a time, the others.
  */
-export function newestFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
+export function newestPackFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
   const dated = packs.map((pack) => {
     const incarnation = Object.keys(pack.spans).sort().at(-1) ?? "";
     return { pack, incarnation, record: pack.spans[incarnation]?.record ?? 0 };

@@ -5,12 +5,12 @@ import { waitForReplica } from "../../scheduler/waits.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { treesFreed, withDue } from "./due.js";
-import { spoilsInstant } from "./keeping.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+import { invalidatesCut } from "./snapshot-retention.js";
 import { ManifestLostError, Witness } from "./witness.js";
 
 export const HISTORY = "history";
@@ -19,11 +19,11 @@ export const BATON = "baton.";
 /** Nothing reads it. Tools that tidy up delete empty files. */
 const BATON_TEXT = "The name of this file says which manifest counts.\n";
 /** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
-const LOOKS_MAX = 20;
+const READS_MAX = 20;
 const ATTEMPTS_MAX = 100;
 /** A swap that would spoil an instant waits this long, and twice as long for each attempt that was spoiled before. */
-const INSTANT_WAIT_MS = 2_000;
-const INSTANT_WAIT_MS_MAX = 32_000;
+const CUT_WAIT_MS = 2_000;
+const CUT_WAIT_MS_MAX = 32_000;
 
 /** A manifest, and its name: `<epoch>.<operation>`, or "" on a volume that has none yet. */
 export interface Current {
@@ -33,8 +33,8 @@ export interface Current {
 
 type Change = (manifest: Manifest) => Promise<Manifest | undefined> | Manifest | undefined;
 
-const instantWaitMsOf = ({ instant }: Manifest): number =>
-  Math.min(INSTANT_WAIT_MS_MAX, INSTANT_WAIT_MS * 2 ** (instant?.spoiled ?? 0));
+const cutWaitMsOf = ({ instant }: Manifest): number =>
+  Math.min(CUT_WAIT_MS_MAX, CUT_WAIT_MS * 2 ** (instant?.spoiled ?? 0));
 
 /** The number with which the name of a manifest or a pack begins. */
 export const numberOf = (name: string): number => Number.parseInt(name, 10);
@@ -75,7 +75,7 @@ export class Manifests {
 
   /** The manifest that counts. While that stays the same, this costs one call to the volume. Throws ManifestLostError. */
   async current(): Promise<Current> {
-    const current = await this.look();
+    const current = await this.load();
     if (this.refused && numberOf(current.name) <= this.refused.epoch) throw new ManifestLostError(this.refused.why);
     return current;
   }
@@ -86,14 +86,14 @@ export class Manifests {
     throw new ManifestLostError(why);
   }
 
-  private async look(): Promise<Current> {
+  private async load(): Promise<Current> {
     const { volume, seen } = this;
     const isSame = seen.name
       ? await volume.isThere(this.baton(seen.name))
       : !(await volume.isThere(volume.control(HISTORY)));
     if (isSame) return seen;
     let name: string | undefined;
-    for (let look = 0; look < LOOKS_MAX; look++) {
+    for (let attempt = 0; attempt < READS_MAX; attempt++) {
       [name] = ((await volume.list(volume.control(HISTORY))) ?? [])
         .flatMap((each) => (each.startsWith(BATON) ? each.slice(BATON.length) : []))
         .sort((left, right) => numberOf(right) - numberOf(left));
@@ -162,7 +162,7 @@ export class Manifests {
    */
   async update(change: Change): Promise<boolean> {
     for (const beganMs = performance.now(); ; ) {
-      const leftMs = (): number => beganMs + instantWaitMsOf(this.known.manifest) - performance.now();
+      const leftMs = (): number => beganMs + cutWaitMsOf(this.known.manifest) - performance.now();
       const updated = await this.swap(change, leftMs() > 0);
       if (updated !== "waits") return updated;
       // It waits outside the queue, in which the swaps of the snapshot may stand.
@@ -176,10 +176,11 @@ export class Manifests {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const seen = await this.current();
         const changed = await change(seen.manifest);
-        const spoils = changed && spoilsInstant(seen.manifest, changed);
-        if (spoils && mayWait) return "waits";
+        const invalidates = changed && invalidatesCut(seen.manifest, changed);
+        if (invalidates && mayWait) return "waits";
         const next =
-          changed && withDue(spoils ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
+          changed &&
+          withDue(invalidates ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
         if (next && this.volume.roots) await new Witness(this.volume).assertTreeIsCurrent();
         // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");

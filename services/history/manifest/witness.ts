@@ -1,10 +1,10 @@
 import { VolumeUnavailableError } from "../../errors/index.js";
-import { isFull } from "../../volume/spending.js";
+import { isFull } from "../../volume/reserve-use.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;
 /** A listing beside a rename may show only an older witness. */
-const LOOKS_MAX = 5;
+const READS_MAX = 5;
 
 /**
  * The manifest is missing, or older than other files prove it to be. That is no damage to pass over: it would give paths
@@ -45,7 +45,7 @@ export class Witness {
     const { roots } = this.volume;
     if (!roots) return false;
     const [least = 0] = await epochsIn(roots.history);
-    for (let look = 0; look < LOOKS_MAX; look++) {
+    for (let attempt = 0; attempt < READS_MAX; attempt++) {
       // A missing witness proves nothing: tools that tidy up delete empty files.
       const [epoch = least] = await epochsIn(roots.tree);
       if (epoch >= least) return false;

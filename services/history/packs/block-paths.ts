@@ -5,7 +5,7 @@
 import { crc32 } from "node:zlib";
 import type { Block } from "./block.js";
 import { isPathKey } from "./key-order.js";
-import { entriesIn } from "./table.js";
+import { entriesInBlock } from "./table.js";
 
 /** They go with the directory of the pack, and count as part of it. */
 const known = new WeakMap<Block, Uint32Array>();
@@ -13,7 +13,7 @@ const known = new WeakMap<Block, Uint32Array>();
 export function notePaths(block: Block, raw: Buffer): void {
   if (known.has(block)) return;
   const tags: number[] = [];
-  for (const { key } of entriesIn(raw)) if (isPathKey(key)) tags.push(crc32(key));
+  for (const { key } of entriesInBlock(raw)) if (isPathKey(key)) tags.push(crc32(key));
   known.set(block, Uint32Array.from(tags));
 }
 

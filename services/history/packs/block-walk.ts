@@ -7,10 +7,10 @@ import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { BLOCK_HEADER_BYTES, type Block, BlockKind, unseal } from "./block.js";
 import { readAt, sha256Of } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
-import { encodeHeader, HEADER_BYTES, volumeIdOf } from "./envelope.js";
+import { encodePackHeader, HEADER_BYTES, volumeIdOf } from "./envelope.js";
 import { BY_HASH, BY_PATH } from "./key-order.js";
 import { PACKS_DIRECTORY } from "./pack.js";
-import { entriesIn } from "./table.js";
+import { entriesInBlock } from "./table.js";
 
 /** In the order of the file. */
 const TABLES = [BlockKind.revisions, BlockKind.receipts, BlockKind.loans];
@@ -47,7 +47,7 @@ export async function* headersOf({ volume, keys }: PackDependencies, name: strin
   for (const operation of writersOf(name, damaged)) {
     for (const id of ids)
       for (const key of [undefined, ...keys])
-        for (const order of [BY_PATH, BY_HASH]) yield encodeHeader(id, operation, key, order);
+        for (const order of [BY_PATH, BY_HASH]) yield encodePackHeader(id, operation, key, order);
     await yieldIfDue();
   }
 }
@@ -58,8 +58,8 @@ function* writersOf(name: string, damaged: Buffer): Generator<OperationId> {
   if (!isOperationId(named)) return;
   if (writerOf(name)) return yield named;
   const { incarnation, sequence } = partsOf(named);
-  const told = Number(damaged.readBigUInt64LE(48));
-  if (Number.isSafeInteger(told) && told > 0) yield operationId(incarnation, told);
+  const declared = Number(damaged.readBigUInt64LE(48));
+  if (Number.isSafeInteger(declared) && declared > 0) yield operationId(incarnation, declared);
   for (let step = 0; step <= SEQUENCES_MAX; step++) yield operationId(incarnation, sequence + step);
 }
 
@@ -96,7 +96,7 @@ export async function walkBlocks(handle: Handle, key: Uint8Array | undefined, di
     const raw =
       kind === BlockKind.contents ? new Uint8Array() : unseal({ stored, sha256 }, { key, block: block.number });
     if (typeof raw === "string") break;
-    const entries = [...entriesIn(Buffer.from(raw))];
+    const entries = [...entriesInBlock(Buffer.from(raw))];
     blocks.push({ ...block, firstKey: entries[0]?.key ?? "", lastKey: entries.at(-1)?.key ?? "" });
     offset += stored.length;
   }

@@ -4,10 +4,10 @@ import type { OperationId } from "../../model/operation.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
 import { type Block, BlockKind, type Compressed, type Sealed } from "./block.js";
-import { joined, sha256Of, xorOf } from "./bytes.js";
+import { concatenated, sha256Of, xorOf } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import type { PackLocation } from "./entries.js";
-import { encodeHeader, encodeTrailer } from "./envelope.js";
+import { encodePackHeader, encodeTrailer } from "./envelope.js";
 import { BY_HASH, type KeyOrder } from "./key-order.js";
 import { keyOfPack } from "./keys.js";
 import type { PackRef } from "./pack.js";
@@ -70,25 +70,29 @@ export class BlockWriter {
   ) {
     const [key] = packs.keys;
     this.order = options.order ?? BY_HASH;
-    this.header = encodeHeader(options.volumeId, options.operation, key, this.order);
+    this.header = encodePackHeader(options.volumeId, options.operation, key, this.order);
     this.key = key && keyOfPack(key, this.header);
   }
 
   /** Copies the bytes. */
   async addChunk(bytes: Uint8Array): Promise<PackLocation> {
     if (this.chunksBytes + bytes.length > CONTENTS_BYTES_MAX) await this.endContents(SEALING_MAX);
-    const place = { block: this.blocks.length + this.sealing.length, offset: this.chunksBytes, length: bytes.length };
+    const location = {
+      block: this.blocks.length + this.sealing.length,
+      offset: this.chunksBytes,
+      length: bytes.length,
+    };
     this.chunks ??= Buffer.allocUnsafeSlow(CONTENTS_BYTES_MAX);
     this.chunks.set(bytes, this.chunksBytes);
     this.chunksBytes += bytes.length;
-    return place;
+    return location;
   }
 
   /** Adds a whole block of contents, and returns its number. Copies the bytes. */
   async addContents({ bytes, rawBytes }: Compressed): Promise<number> {
     await this.endContents(SEALING_MAX);
     const block = this.blocks.length + this.sealing.length;
-    const copy = { bytes: giveUp(joined([bytes])), rawBytes };
+    const copy = { bytes: giveUp(concatenated([bytes])), rawBytes };
     this.enqueue(this.workFor(bytes)("sealCompressed", copy, BlockKind.contents, { key: this.key, block }));
     return block;
   }
@@ -104,7 +108,7 @@ export class BlockWriter {
     const directory = create(PackDirectorySchema, { blocks: this.blocks });
     const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
     const offset = await this.append(stored);
-    const sha256 = sha256Of(joined([this.header, stored]));
+    const sha256 = sha256Of(concatenated([this.header, stored]));
     const trailer = encodeTrailer({ offset, length: stored.length, block: this.blocks.length, sha256 });
     await this.append(trailer);
     await this.write();
@@ -146,7 +150,8 @@ export class BlockWriter {
   private async list(kind: BlockKind, { stored, sha256 }: Sealed, keys: KeyRange & { readonly dueMs?: number }) {
     const { length } = stored;
     const offset = BigInt(await this.append(stored));
-    const [firstKey, lastKey] = [Buffer.from(keys.firstKey, "latin1"), Buffer.from(keys.lastKey, "latin1")];
+    const firstKey = Buffer.from(keys.firstKey, "latin1");
+    const lastKey = Buffer.from(keys.lastKey, "latin1");
     const { dueMs = 0 } = keys;
     this.blocks.push(create(PackBlockSchema, { offset, length, kind, sha256, firstKey, lastKey, dueMs }));
     if (this.options.hasParity && kind === BlockKind.revisions)
@@ -171,7 +176,7 @@ export class BlockWriter {
 
   /** Returns the offset of `bytes` in the file. */
   private async append(bytes: Uint8Array): Promise<number> {
-    const written = this.sizeBytes === 0 ? joined([this.header, bytes]) : bytes;
+    const written = this.sizeBytes === 0 ? concatenated([this.header, bytes]) : bytes;
     this.unwritten.push(written);
     this.sizeBytes += written.length;
     if (this.sizeBytes - this.writtenBytes >= UNWRITTEN_BYTES_MAX) await this.write();
@@ -180,7 +185,7 @@ export class BlockWriter {
 
   private async write(): Promise<void> {
     if (this.unwritten.length === 0) return;
-    const all = this.unwritten.length === 1 ? undefined : joined(this.unwritten);
+    const all = this.unwritten.length === 1 ? undefined : concatenated(this.unwritten);
     await this.handle.write(all ?? this.unwritten[0]!, this.writtenBytes);
     if (all) freeBuffer(all);
     this.spent.splice(0).forEach(freeBuffer);

@@ -4,7 +4,7 @@ import { createCipheriv, createDecipheriv } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { crc32c } from "@node-rs/crc32";
 import { free, freeBuffer } from "../../model/spent-buffers.js";
-import { asBuffer, joined, sha256Of } from "./bytes.js";
+import { asBuffer, concatenated, sha256Of } from "./bytes.js";
 import type { KeyRange } from "./table.js";
 
 export enum BlockKind {
@@ -75,7 +75,7 @@ const inflate = (bytes: Uint8Array, rawBytes: number): Buffer =>
 
 /** The result is a copy, also where nothing was compressed. */
 export const decompress = ({ bytes, rawBytes }: Compressed): Buffer =>
-  bytes.length < rawBytes ? inflate(bytes, rawBytes) : joined([bytes]);
+  bytes.length < rawBytes ? inflate(bytes, rawBytes) : concatenated([bytes]);
 
 /** For a block whose contents the writer of the pack does not read back. */
 export function compressChecked(raw: Uint8Array, level: number): Compressed {
@@ -106,7 +106,9 @@ export function sealCompressed(
   header.writeUInt8(kind, 12);
   header.writeUInt8(codec, 13);
   const cipher = key && createCipheriv("aes-256-gcm", key, nonceOf(block)).setAAD(header.subarray(4));
-  const stored = joined(cipher ? [header, cipher.update(plain), cipher.final(), cipher.getAuthTag()] : [header, plain]);
+  const stored = concatenated(
+    cipher ? [header, cipher.update(plain), cipher.final(), cipher.getAuthTag()] : [header, plain],
+  );
   stored.writeUInt32LE(crc32c(stored.subarray(4)), 0);
   return { stored, sha256: sha256Of(stored) };
 }
@@ -114,14 +116,14 @@ export function sealCompressed(
 /** The size of a block's raw bytes according to its header, which may be damaged. */
 export const rawBytesOf = (stored: Buffer): number => (stored.length < BLOCK_HEADER_BYTES ? 0 : stored.readUInt32LE(8));
 
-export const isSound = ({ stored, sha256 }: Sealed): boolean => sha256Of(stored).equals(sha256);
+export const isBlockIntact = ({ stored, sha256 }: Sealed): boolean => sha256Of(stored).equals(sha256);
 
-export type Unreadable = "damaged" | "unknown codec";
+export type BlockFailure = "damaged" | "unknown codec";
 
 /** The raw bytes of a block. Nothing is decrypted or decompressed before its digest was compared. */
-export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | Unreadable {
+export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | BlockFailure {
   const stored = asBuffer(sealed.stored);
-  if (!isSound(sealed)) return "damaged";
+  if (!isBlockIntact(sealed)) return "damaged";
   const codec = stored.readUInt8(13);
   if (!(codec in Codec)) return "unknown codec";
   let plain = stored.subarray(BLOCK_HEADER_BYTES);
@@ -137,7 +139,7 @@ export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | Unr
 }
 
 /** The CRC-32C of each range of a block's raw bytes. `ranges` has an offset and a length for each. */
-export function sumRanges(sealed: Sealed, cipher: Cipher, ranges: readonly number[]): number[] | Unreadable {
+export function sumRanges(sealed: Sealed, cipher: Cipher, ranges: readonly number[]): number[] | BlockFailure {
   const raw = unseal(sealed, cipher);
   if (typeof raw === "string") return raw;
   const sums: number[] = [];

@@ -62,7 +62,8 @@ export function anchorsIn(bytes: Uint8Array, bits: number): number[] {
   const shift = 32 - bits;
   // Bytes that repeat could otherwise be an anchor at each position.
   const gap = ANCHOR_BYTES + (1 << (bits - 4));
-  let [rolling, next] = [0, ANCHOR_BYTES - 1];
+  let rolling = 0;
+  let next = ANCHOR_BYTES - 1;
   for (let at = 0; at < bytes.length; at++) {
     rolling = ((rolling << 1) + GEAR[bytes[at]!]!) | 0;
     if (rolling >>> shift !== 0 || at < next) continue;

@@ -65,14 +65,14 @@ export class Chunks {
 }
 
 /** The places of chunks. Neighbours in a block become one. */
-export function placesOf(chunks: readonly Chunk[]): PackLocation[] {
-  const places: PackLocation[] = [];
+export function locationsOf(chunks: readonly Chunk[]): PackLocation[] {
+  const locations: PackLocation[] = [];
   for (const { place } of chunks) {
     assert(place, "chunks are placed before their path is added");
-    const last = places.at(-1);
+    const last = locations.at(-1);
     if (last?.block === place.block && last.offset + last.length === place.offset)
-      places[places.length - 1] = { ...last, length: last.length + place.length };
-    else places.push(place);
+      locations[locations.length - 1] = { ...last, length: last.length + place.length };
+    else locations.push(place);
   }
-  return places;
+  return locations;
 }

@@ -35,7 +35,7 @@ export class ContentReader {
     const end = Math.min(sizeBytes, offset + limit);
     if (!digest && pieces.some(({ object }) => object))
       for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
-        await this.checkLoose(piece, piece.lender ?? { sha256: sha256!, sizeBytes });
+        await this.checkLoose(piece, piece.deltaBase ?? { sha256: sha256!, sizeBytes });
     const readsAhead = end - offset === sizeBytes;
     let index = 0;
     let pieceAt = 0;
@@ -57,7 +57,7 @@ export class ContentReader {
   }
 
   /** No digest of a block covers a loose content, so a part of it is used only after a read of the whole. */
-  async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["lender"]>): Promise<void> {
+  async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["deltaBase"]>): Promise<void> {
     for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
   }
 

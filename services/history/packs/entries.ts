@@ -1,15 +1,15 @@
 /** Keys and values of a pack's tables. */
 import { fromBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
-import type { Run } from "../../model/loan.js";
+import type { Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { withoutBytes } from "../../model/record.js";
 import { toWire } from "../../model/wire.js";
-import type { Period } from "../../storage/journal/packed.js";
+import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { decodeOperation, encodeOperation } from "../../storage/journal/record.js";
-import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored-loan.js";
-import type { BorrowedBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
+import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored-delta.js";
+import type { DeltaBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 import { stamped, stampOf } from "./stamp.js";
 
 /** The parts of a receipt follow each other, before any other operation. */
@@ -49,9 +49,9 @@ export function decodePath(value: Uint8Array): Omit<PackedPath, "changes"> {
   };
 }
 
-export function decodePeriods(value: Uint8Array): Period[] {
+export function decodePeriods(value: Uint8Array): RevisionPeriod[] {
   const numbers = fromBinary(stored.PackedPathSchema, value).periods.map(Number);
-  const periods: Period[] = [];
+  const periods: RevisionPeriod[] = [];
   for (let at = 0; at + 3 < numbers.length; at += 4)
     periods.push({
       first: numbers[at]!,
@@ -63,12 +63,12 @@ export function decodePeriods(value: Uint8Array): Period[] {
 }
 
 export type PackLocation = Omit<Piece, "pack">;
-export type StoredLoan = Omit<BorrowedBody, "pack">;
-export type StoredBody = readonly PackLocation[] | StoredLoan | "lost";
+export type StoredDelta = Omit<DeltaBody, "pack">;
+export type StoredBody = readonly PackLocation[] | StoredDelta | "lost";
 
 function encodeBody(body: StoredBody): stored.PackedBody | undefined {
   const $typeName = "safefile.storage.v1.PackedBody";
-  if (body !== "lost" && "lender" in body) {
+  if (body !== "lost" && "deltaBase" in body) {
     const runs = body.runs.flatMap(({ source = -1, offset, length }) => [source + 1, offset, length].map(BigInt));
     return {
       $typeName,
@@ -76,14 +76,15 @@ function encodeBody(body: StoredBody): stored.PackedBody | undefined {
       isLost: false,
       object: "",
       objectSizeBytes: 0n,
-      lender: encodeRevisionId(body.lender),
+      lender: encodeRevisionId(body.deltaBase),
       runs,
     };
   }
   if (body.length === 0) return undefined;
   const [loose] = body === "lost" || body[0]?.object === undefined ? [] : body;
   const pieces = body === "lost" || loose ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
-  const [object, objectSizeBytes] = [loose?.object ?? "", BigInt(loose?.length ?? 0)];
+  const object = loose?.object ?? "";
+  const objectSizeBytes = BigInt(loose?.length ?? 0);
   return { $typeName, pieces, isLost: body === "lost", object, objectSizeBytes, runs: [] };
 }
 
@@ -93,10 +94,10 @@ function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedB
   if (body?.lender) {
     const runs: Run<number>[] = [];
     for (let at = 0; at < body.runs.length; at += 3) {
-      const [place = 0, offset = 0, length = 0] = body.runs.slice(at, at + 3).map(Number);
-      runs.push({ source: place > 0 ? place - 1 : undefined, offset, length });
+      const [position = 0, offset = 0, length = 0] = body.runs.slice(at, at + 3).map(Number);
+      runs.push({ source: position > 0 ? position - 1 : undefined, offset, length });
     }
-    return { pack, lender: decodeRevisionId(body.lender), runs };
+    return { pack, deltaBase: decodeRevisionId(body.lender), runs };
   }
   const numbers = body?.pieces ?? [];
   const pieces: Piece[] = [];
@@ -105,7 +106,7 @@ function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedB
   return pieces;
 }
 
-export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
+export const encodePackedChange = (change: PackedChange<StoredBody>): Uint8Array =>
   toWire(stored.PackedChangeSchema, {
     $typeName: "safefile.storage.v1.PackedChange",
     record: encodeOperation(withoutBytes(change.record)),
@@ -129,5 +130,5 @@ export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
 }
 
 /** Bytes that each encoded record of `operation` contains: its field `operation_id`. */
-export const signatureOf = (operation: OperationId): Buffer =>
+export const operationMarkerOf = (operation: OperationId): Buffer =>
   Buffer.from(`\n${String.fromCharCode(operation.length)}${operation}`, "latin1");

@@ -21,7 +21,7 @@ const IN_PATH_ORDER = 2;
 export const newerPack = (pack: string): PackRefusedError =>
   new PackRefusedError(pack, "was written by a newer version of Safefile; start that version");
 
-export function encodeHeader(
+export function encodePackHeader(
   volumeId: string,
   operation: OperationId,
   key: PackKey | undefined,

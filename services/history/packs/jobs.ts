@@ -1,11 +1,11 @@
-import { compressChecked, decompress, isSound, seal, sealCompressed, sumRanges, unseal } from "./block.js";
+import { compressChecked, decompress, isBlockIntact, seal, sealCompressed, sumRanges, unseal } from "./block.js";
 
 /** The steps that take processor time. They are pure functions, so any thread can run them. */
-const JOBS = { seal, sealCompressed, isSound, unseal, sumRanges, compressChecked, decompress };
-export type Jobs = typeof JOBS;
+const JOBS = { seal, sealCompressed, isSound: isBlockIntact, unseal, sumRanges, compressChecked, decompress };
+export type PackJobs = typeof JOBS;
 
 export interface PackJob {
-  readonly name: keyof Jobs;
+  readonly name: keyof PackJobs;
   readonly values: readonly unknown[];
 }
 

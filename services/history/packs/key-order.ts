@@ -56,4 +56,5 @@ export function keysOf(order: KeyOrder, path: FilePath, first: number, last = Nu
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
 /** For a key of the table of loans, which is in hash order in every pack. */
-export const lenderRevisionIn = (key: string): number => Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));
+export const deltaBaseRevisionIn = (key: string): number =>
+  Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));

@@ -3,9 +3,9 @@ import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { historyOf } from "../../volume/history-root.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
-import { type Block, BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
+import { type Block, type BlockFailure, BlockKind, rawBytesOf, unseal } from "./block.js";
 import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";
-import { asBuffer, joined, readAt, sha256Of, xorOf } from "./bytes.js";
+import { asBuffer, concatenated, readAt, sha256Of, xorOf } from "./bytes.js";
 import type { PackDependencies } from "./dependencies.js";
 import {
   decodeTrailer,
@@ -51,7 +51,7 @@ export class PackFile {
       const trailer = decodeTrailer(end);
       const header = await readAt(handle, 0, HEADER_BYTES);
       const stored = await readAt(handle, trailer.offset, trailer.length);
-      if (!sha256Of(joined([header, stored])).equals(trailer.sha256))
+      if (!sha256Of(concatenated([header, stored])).equals(trailer.sha256))
         throw new PackDamagedError(ref.name, trailer.offset, "its header or directory does not match its digest");
       const key = openHeader(ref.name, header, dependencies.keys);
       return new PackFile(dependencies, ref, key, orderOf(header), blocksIn(ref, stored, trailer, key));
@@ -75,7 +75,7 @@ export class PackFile {
       if (!trailer) throw beyondHelp;
       const stored = await readAt(handle, trailer.offset, trailer.length);
       for await (const each of headersOf(dependencies, ref.name, header)) {
-        if (!sha256Of(joined([each, stored])).equals(trailer.sha256)) continue;
+        if (!sha256Of(concatenated([each, stored])).equals(trailer.sha256)) continue;
         const key = openHeader(ref.name, each, dependencies.keys);
         return new PackFile(dependencies, ref, key, orderOf(each), blocksIn(ref, stored, trailer, key));
       }
@@ -98,7 +98,7 @@ export class PackFile {
       const parts = [await this.read(this.blocks[block.parity]!)];
       for (const other of this.blocks)
         if (other.parity === block.parity && other.number !== block.number) parts.push(await this.stored(other));
-      return await this.unsealed(block, joined([xorOf(parts).subarray(0, block.length)]));
+      return await this.unsealed(block, concatenated([xorOf(parts).subarray(0, block.length)]));
     }
   }
 
@@ -117,7 +117,8 @@ export class PackFile {
   }
 
   private async storedRun(blocks: readonly Block[]): Promise<Buffer[]> {
-    const [first, last] = [blocks[0]!, blocks.at(-1)!];
+    const first = blocks[0]!;
+    const last = blocks.at(-1)!;
     const all = await this.stored({ ...first, length: last.offset + last.length - first.offset });
     return blocks.map(({ offset, length }) => all.subarray(offset - first.offset, offset - first.offset + length));
   }
@@ -138,12 +139,12 @@ export class PackFile {
 
   private sealed({ sha256, number }: Block, stored: Buffer) {
     return [
-      { stored, sha256: joined([sha256]) },
+      { stored, sha256: concatenated([sha256]) },
       { key: this.key, block: number },
     ] as const;
   }
 
-  private unlessUnreadable<Result extends object>(block: Block, result: Result | Unreadable): Result {
+  private unlessUnreadable<Result extends object>(block: Block, result: Result | BlockFailure): Result {
     if (result === "damaged") throw this.damaged(block);
     if (result === "unknown codec") throw newerPack(this.ref.name);
     return result;
@@ -177,7 +178,8 @@ function blocksIn({ name }: PackRef, stored: Buffer, trailer: Trailer, key: Uint
   return fromBinary(PackDirectorySchema, raw).blocks.map((block, number) => {
     const { kind, length, sha256, dueMs, parity } = block;
     if (!(kind in BlockKind)) throw newerPack(name);
-    const [firstKey, lastKey] = [asKey(block.firstKey), asKey(block.lastKey)];
+    const firstKey = asKey(block.firstKey);
+    const lastKey = asKey(block.lastKey);
     return { number, kind, offset: Number(block.offset), parity, length, sha256, dueMs, firstKey, lastKey };
   });
 }

@@ -1,9 +1,9 @@
 /** What a pack holds, as plain types. docs/internals/pack-format.md has the bytes. */
-import type { RevisionId, Run } from "../../model/loan.js";
+import type { RevisionId, Run } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Period } from "../../storage/journal/packed.js";
+import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
 /** Names a pack and vouches for each of its bytes. */
 export interface PackRef {
@@ -28,20 +28,20 @@ export interface Piece {
   /** The bytes lie in this object instead, and `block` means nothing (history/writers/loose.ts). */
   readonly object?: string;
   /** The content in that object, for a piece that another content has borrowed. */
-  readonly lender?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
+  readonly deltaBase?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
 }
 
 /** A body with bytes of another revision. The source of an own run is a block of `pack`. `Layouts` finds its pieces. */
-export interface BorrowedBody {
+export interface DeltaBody {
   readonly pack: PackRef;
-  readonly lender: RevisionId;
+  readonly deltaBase: RevisionId;
   readonly runs: readonly Run<number>[];
 }
 
 /** Where the bytes of a revision are; "lost" if they were damaged before they came to this pack. */
-export type PackedBody = readonly Piece[] | BorrowedBody | "lost";
+export type PackedBody = readonly Piece[] | DeltaBody | "lost";
 
-export const isBorrowed = (body: PackedBody): body is BorrowedBody => body !== "lost" && "lender" in body;
+export const isDelta = (body: PackedBody): body is DeltaBody => body !== "lost" && "deltaBase" in body;
 
 /** Consecutive revisions of a path that a pack answers for. */
 export interface CoveredRange {
@@ -72,7 +72,7 @@ export interface PackedChange<Body = PackedBody> {
 export interface PackedPath<Body = PackedBody> {
   readonly path: FilePath;
   readonly ranges: readonly CoveredRange[];
-  readonly periods?: readonly Period[];
+  readonly periods?: readonly RevisionPeriod[];
   /** A reader gets them newest first. A writer takes any order. */
   readonly changes: readonly PackedChange<Body>[];
 }

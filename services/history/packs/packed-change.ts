@@ -1,17 +1,17 @@
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import { isBorrowed, type PackedBody, type PackedChange, type Piece } from "./pack.js";
+import { isDelta, type PackedBody, type PackedChange, type Piece } from "./pack.js";
 
 /** Caches of records do not count the pieces. Beside the bytes of more of them, a second lookup costs nothing. */
 const PIECES_KEPT_MAX = 8;
 
 /** By `ObjectBody.packed`. It is no part of a content: two reads of one revision are equal, whichever pack had it. */
-const places = new WeakMap<object, readonly Piece[]>();
+const locations = new WeakMap<object, readonly Piece[]>();
 
 /** Where the bytes of a content lay when its record was read, if that is known. The pack may have been replaced since. */
 export const piecesSeenOf = ({ body }: Content): readonly Piece[] | undefined =>
-  "object" in body && body.packed ? places.get(body.packed) : undefined;
+  "object" in body && body.packed ? locations.get(body.packed) : undefined;
 
 /** A pack holds each change of an operation as a record of its own. */
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -26,7 +26,7 @@ export function recordOf({ record, body: own, externalBody }: PackedChange): Ope
   const { path, revision, content, external } = change;
   const placed = (of: Content, pieces: PackedBody): Content => {
     const packed = { path, revision };
-    if (pieces !== "lost" && !isBorrowed(pieces) && pieces.length <= PIECES_KEPT_MAX) places.set(packed, pieces);
+    if (pieces !== "lost" && !isDelta(pieces) && pieces.length <= PIECES_KEPT_MAX) locations.set(packed, pieces);
     return { ...of, body: { object: `${record.operation}.0`, packed } };
   };
   const found =
@@ -35,7 +35,7 @@ export function recordOf({ record, body: own, externalBody }: PackedChange): Ope
 }
 
 /** Sorts ranges of revisions, and joins neighbours that are alike. */
-export function joined<T extends { readonly first: number; readonly last: number }>(
+export function joinRanges<T extends { readonly first: number; readonly last: number }>(
   ranges: readonly T[],
   isAlike: (left: T, right: T) => boolean,
 ): T[] {

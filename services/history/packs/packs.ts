@@ -3,28 +3,28 @@ import { LRUCache } from "lru-cache";
 import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
 import { Cache } from "../../memory/cache.js";
 import { CACHES } from "../../memory/consumers.js";
-import type { RevisionId } from "../../model/loan.js";
+import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Period } from "../../storage/journal/packed.js";
+import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
-import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
+import { decodeRevisionId } from "../../storage/journal/stored-delta.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Block, BlockKind } from "./block.js";
 import { mayHavePath, notePaths } from "./block-paths.js";
-import { joined } from "./bytes.js";
+import { concatenated } from "./bytes.js";
 import { ContentReader } from "./content-reader.js";
 import type { PackDependencies } from "./dependencies.js";
-import { decodeChange, decodePath, decodePeriods, signatureOf } from "./entries.js";
-import { BY_HASH, isPathKey, keysOf, lenderRevisionIn } from "./key-order.js";
+import { decodeChange, decodePath, decodePeriods, operationMarkerOf } from "./entries.js";
+import { BY_HASH, deltaBaseRevisionIn, isPathKey, keysOf } from "./key-order.js";
 import type { PackKey } from "./keys.js";
 import { type CoveredRange, PackDamagedError, type PackedChange, type PackedPath, type PackRef } from "./pack.js";
 import { PackFile } from "./pack-file.js";
 import { PackHints } from "./pack-hints.js";
 import { stamped } from "./stamp.js";
 import { StoredPath } from "./stored-path.js";
-import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./table.js";
+import { asKey, blocksWith, entriesInBlock, type KeyRange, type TableEntry } from "./table.js";
 import type { Throttle } from "./throttle.js";
 import { inThread, type Work } from "./work.js";
 
@@ -38,7 +38,7 @@ const DECODED_MAX = 64;
 const DECODED_CHANGES_MIN = 16;
 
 /** Where the loans from one path lie in a table of loans. */
-export interface LenderKeys extends KeyRange {
+export interface DeltaBaseKeys extends KeyRange {
   readonly path: FilePath;
 }
 
@@ -114,15 +114,15 @@ export class Packs implements PackDependencies {
         ? keysOf(file.order, path, 1)
         : keysOf(file.order, path, Math.max(1, revision), revision + 1);
     const blocks = blocksWith(file.blocksOf(BlockKind.revisions), keys);
-    const signature = operation && signatureOf(operation);
+    const signature = operation && operationMarkerOf(operation);
     for (const block of revision === undefined ? blocks.reverse() : blocks) {
       const raw = await this.cached(file, block);
       if (signature && !raw.includes(signature)) continue;
-      for (const { key, value } of entriesIn(raw, keys.firstKey)) {
+      for (const { key, value } of entriesInBlock(raw, keys.firstKey)) {
         if (key > keys.lastKey) break;
         if (signature && !value.includes(signature)) continue;
         // A copy: the record points into its bytes, and in a cache it would keep the whole block.
-        const found = decodeChange(joined([value]), ref);
+        const found = decodeChange(concatenated([value]), ref);
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
         if (revision !== undefined && change.revision !== revision && !change.external) continue;
@@ -141,8 +141,8 @@ export class Packs implements PackDependencies {
       const raw = await this.cached(file, block).catch((error: unknown) => {
         if (!(error instanceof PackDamagedError)) throw error;
       });
-      const entry = raw && [...entriesIn(raw, keys.firstKey)].findLast(({ key }) => key <= keys.lastKey);
-      if (entry) return decodeChange(joined([entry.value]), ref);
+      const entry = raw && [...entriesInBlock(raw, keys.firstKey)].findLast(({ key }) => key <= keys.lastKey);
+      if (entry) return decodeChange(concatenated([entry.value]), ref);
     }
     return undefined;
   }
@@ -152,7 +152,7 @@ export class Packs implements PackDependencies {
     return entry ? decodePath(entry.value).ranges : [];
   }
 
-  async periods(ref: PackRef, path: FilePath): Promise<Period[]> {
+  async periods(ref: PackRef, path: FilePath): Promise<RevisionPeriod[]> {
     const entry = await this.entryOf(ref, path);
     return entry ? decodePeriods(entry.value) : [];
   }
@@ -180,7 +180,7 @@ export class Packs implements PackDependencies {
     for (const block of file.blocksOf(BlockKind.revisions)) {
       const raw = await scanned(file, block, scan);
       if (!raw) incomplete.add(file.order.prefixIn(block.firstKey));
-      for (const { key, value } of raw ? entriesIn(raw) : []) {
+      for (const { key, value } of raw ? entriesInBlock(raw) : []) {
         if (open?.prefix !== file.order.prefixIn(key)) {
           if (open) yield closed(open);
           open = { prefix: file.order.prefixIn(key), head: undefined, changes: [] };
@@ -192,25 +192,25 @@ export class Packs implements PackDependencies {
     if (open) yield closed(open);
   }
 
-  async hasLoans(ref: PackRef): Promise<boolean> {
+  async hasDeltas(ref: PackRef): Promise<boolean> {
     return (await this.file(ref)).blocksOf(BlockKind.loans).length > 0;
   }
 
-  /** The revisions of this pack that borrow from `lenders`. It reads each block once at most, however many those are. */
-  async loans(
+  /** The revisions of this pack that borrow from `deltaBases`. It reads each block once at most, however many those are. */
+  async deltas(
     ref: PackRef,
-    lenders: readonly LenderKeys[],
-  ): Promise<{ path: FilePath; revision: number; borrower: RevisionId }[]> {
+    deltaBases: readonly DeltaBaseKeys[],
+  ): Promise<{ path: FilePath; revision: number; dependent: RevisionId }[]> {
     const file = await this.file(ref);
     const found = [];
     for (const block of file.blocksOf(BlockKind.loans)) {
-      const wanted = blocksWith(lenders, block);
+      const wanted = blocksWith(deltaBases, block);
       if (wanted.length === 0) continue;
-      for (const { key, value } of entriesIn(await this.cached(file, block), wanted[0]!.firstKey)) {
+      for (const { key, value } of entriesInBlock(await this.cached(file, block), wanted[0]!.firstKey)) {
         if (key > wanted.at(-1)!.lastKey) break;
         for (const { path } of blocksWith(wanted, { firstKey: key, lastKey: key })) {
-          const borrower = decodeRevisionId(fromBinary(RevisionIdSchema, value));
-          found.push({ path, revision: lenderRevisionIn(key), borrower });
+          const dependent = decodeRevisionId(fromBinary(RevisionIdSchema, value));
+          found.push({ path, revision: deltaBaseRevisionIn(key), dependent });
         }
       }
     }
@@ -240,7 +240,7 @@ export class Packs implements PackDependencies {
     const file = await this.file(ref);
     for (const block of file.blocksOf(BlockKind.receipts)) {
       const raw = await scanned(file, block, scan);
-      for (const { value } of raw ? entriesIn(raw) : []) yield stamped(decodeOperation(Buffer.from(value)), ref);
+      for (const { value } of raw ? entriesInBlock(raw) : []) yield stamped(decodeOperation(Buffer.from(value)), ref);
     }
   }
 
@@ -255,7 +255,7 @@ export class Packs implements PackDependencies {
     for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys)) {
       if (!mayHavePath(block, keys.firstKey)) continue;
       const raw = await this.cached(file, block);
-      const [entry] = entriesIn(raw, keys.firstKey);
+      const [entry] = entriesInBlock(raw, keys.firstKey);
       if (entry?.key === keys.firstKey) return entry;
       notePaths(block, raw);
     }
@@ -266,7 +266,7 @@ export class Packs implements PackDependencies {
     const file = await this.file(ref);
     const found: TableEntry[] = [];
     for (const block of blocksWith(file.blocksOf(kind), keys))
-      for (const entry of entriesIn(await this.cached(file, block), keys.firstKey)) {
+      for (const entry of entriesInBlock(await this.cached(file, block), keys.firstKey)) {
         if (entry.key > keys.lastKey) break;
         found.push(entry);
       }
@@ -291,10 +291,12 @@ function cacheKeyOf(of: PackRef | Block, make: () => string): string {
   return key;
 }
 
-/** For `Packs.loans`: the keys of the revisions `first` to `last` of each path, sorted. No path may come twice. */
-export function lenderKeysOf(lenders: readonly { path: FilePath; first: number; last: number }[]): LenderKeys[] {
+/** For `Packs.deltas`: the keys of the revisions `first` to `last` of each path, sorted. No path may come twice. */
+export function deltaBaseKeysOf(
+  deltaBases: readonly { path: FilePath; first: number; last: number }[],
+): DeltaBaseKeys[] {
   // The keys of loans are longer, so those of `last` come before the bare key of the next revision.
-  const keys = lenders.map(({ path, first, last }) => ({ path, ...keysOf(BY_HASH, path, first, last + 1) }));
+  const keys = deltaBases.map(({ path, first, last }) => ({ path, ...keysOf(BY_HASH, path, first, last + 1) }));
   return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }
 

@@ -10,20 +10,24 @@ import type { Throttle } from "./throttle.js";
 const PARALLEL = 4;
 
 /** Bytes that a writer has taken, and where it has put them. */
-export interface Written {
+export interface WrittenBytes {
   /** CRC-32C of the bytes as they came. */
   readonly crc: number;
-  readonly places: readonly PackLocation[];
+  readonly locations: readonly PackLocation[];
 }
 
 /**
  * Compares each block on the volume with its SHA-256, and the pieces of each content, joined, with its checksum. Each block
  * is decompressed once, however the contents share it. Throws PackDamagedError.
  */
-export async function readBack(file: PackFile, contents: () => Iterable<Written>, throttle: Throttle): Promise<void> {
+export async function readBack(
+  file: PackFile,
+  contents: () => Iterable<WrittenBytes>,
+  throttle: Throttle,
+): Promise<void> {
   const ranges = new Map<number, number[]>();
-  for (const { places } of contents()) {
-    for (const { block, offset, length } of places)
+  for (const { locations } of contents()) {
+    for (const { block, offset, length } of locations)
       if (!ranges.get(block)?.push(offset, length)) ranges.set(block, [offset, length]);
     await throttle.spend(0);
   }
@@ -36,9 +40,9 @@ export async function readBack(file: PackFile, contents: () => Iterable<Written>
     if (block.kind !== BlockKind.contents) await file.read(block);
     await throttle.spend(block.length);
   });
-  for (const { crc, places } of contents()) {
+  for (const { crc, locations } of contents()) {
     let found = 0;
-    for (const { block, length } of places) found = joinedCrc(found, sums.get(block)?.pop() ?? 0, length);
+    for (const { block, length } of locations) found = joinedCrc(found, sums.get(block)?.pop() ?? 0, length);
     if (found !== crc) throw new PackDamagedError(file.ref.name, 0, "a content does not match its checksum");
     await throttle.spend(0);
   }

@@ -31,7 +31,7 @@ export async function salvageTable(
     .filter(({ requestId }) => requestId !== "")
     .flatMap((record) => record.changes.map((change) => ({ record, change })))
     .filter(({ change }) => !whole.has(change.path) && !known.has(keyOf(change)));
-  const places = await search(
+  const locations = await search(
     packs,
     ref,
     kept,
@@ -39,10 +39,11 @@ export async function salvageTable(
     throttle,
   );
   const bodyOf = (content: Content | undefined): readonly Piece[] | "lost" =>
-    content?.sizeBytes ? (places.get(asKey(content.sha256)) ?? "lost") : [];
+    content?.sizeBytes ? (locations.get(asKey(content.sha256)) ?? "lost") : [];
   const changes = new Map<FilePath, PackedChange[]>();
   for (const { record, change } of lost) {
-    const [body, externalBody] = [bodyOf(contentsOf(change)[0]), bodyOf(contentsOf(change)[1])];
+    const body = bodyOf(contentsOf(change)[0]);
+    const externalBody = bodyOf(contentsOf(change)[1]);
     // A receipt outlives the revisions that retention has removed. Their bytes are gone, and they must not come back.
     if (ref.hasGaps && (body === "lost" || body.length === 0)) continue;
     changes.set(change.path, [
@@ -61,13 +62,13 @@ async function search(
   wanted: readonly Content[],
   throttle: Throttle,
 ) {
-  const places = new Map<string, readonly Piece[]>();
+  const locations = new Map<string, readonly Piece[]>();
   const taken = new Map<string, number>();
   for (const { record, body, externalBody } of kept)
     for (const [at, content] of contentsOf(record.changes[0]!).entries()) {
       const pieces = at === 0 ? body : externalBody;
       if (!content || !Array.isArray(pieces)) continue;
-      places.set(asKey(content.sha256), pieces);
+      locations.set(asKey(content.sha256), pieces);
       for (const { block, offset, length, object } of pieces as Piece[])
         if (!object) taken.set(`${block} ${offset}`, length);
     }
@@ -88,7 +89,7 @@ async function search(
       const found = taken.has(`${block.number} ${offset}`)
         ? undefined
         : contentAt(raw.subarray(offset), sizes, digests);
-      if (found) places.set(found.digest, [{ pack: ref, block: block.number, offset, length: found.length }]);
+      if (found) locations.set(found.digest, [{ pack: ref, block: block.number, offset, length: found.length }]);
       const length = found?.length ?? taken.get(`${block.number} ${offset}`);
       // Behind bytes that nothing explains, the next known piece is the next certain beginning.
       offset = length
@@ -97,7 +98,7 @@ async function search(
       await throttle.spend(0);
     }
   }
-  return places;
+  return locations;
 }
 
 /** The wanted content with which `bytes` begin. `sizes` are sorted, so each byte is digested once. */

@@ -3,10 +3,10 @@ import { decodeChange, decodePath } from "./entries.js";
 import { BY_HASH, BY_PATH } from "./key-order.js";
 import type { PackedChange, PackedPath, PackRef } from "./pack.js";
 
-type Sieve = ReturnType<typeof sieveOf>;
+type RecordFilter = ReturnType<typeof recordFilterOf>;
 
 /** For `mayMatch`. A record has each digest as it is, so the first three bytes rule out nearly all other records. */
-export const sieveOf = (paths: Iterable<FilePath>, digests: Iterable<string>) => ({
+export const recordFilterOf = (paths: Iterable<FilePath>, digests: Iterable<string>) => ({
   prefixes: new Set([...paths].flatMap((path) => [BY_HASH.prefixOf(path), BY_PATH.prefixOf(path)])),
   starts: new Set(Array.from(digests, (digest) => Buffer.from(digest, "latin1").readUIntBE(0, 3))),
 });
@@ -39,7 +39,7 @@ export class StoredPath {
   }
 
   /** False only if it is none of the paths, and has none of the digests. It decodes nothing. */
-  mayMatch({ prefixes, starts }: Sieve): boolean {
+  mayMatch({ prefixes, starts }: RecordFilter): boolean {
     if (prefixes.has(this.prefix)) return true;
     for (const value of this.changes)
       for (let [at, start] = [0, 0]; at < value.length; at++) {

@@ -35,7 +35,7 @@ const keyAt = (raw: Buffer, at: number): string => raw.toString("latin1", at + E
 const endAt = (raw: Buffer, at: number): number => valueAt(raw, at) + raw.readUInt32LE(at + 1);
 
 /** The entries of a block, from the first whose key is not below `fromKey`. */
-export function* entriesIn(raw: Buffer, fromKey = ""): Generator<TableEntry> {
+export function* entriesInBlock(raw: Buffer, fromKey = ""): Generator<TableEntry> {
   for (let at = fromKey === "" ? 0 : search(raw, fromKey); at < raw.length; at = endAt(raw, at))
     yield { key: keyAt(raw, at), value: raw.subarray(valueAt(raw, at), endAt(raw, at)) };
 }
@@ -80,7 +80,9 @@ export class TableBuilder {
   /** Empties the table into blocks of about `blockBytes`. */
   async *blocks(throttle: Throttle, blockBytes = BLOCK_BYTES): AsyncGenerator<KeyRange & { raw: Buffer }> {
     const header = Buffer.alloc(ENTRY_HEADER_BYTES);
-    let [text, firstKey, lastKey] = ["", "", ""];
+    let text = "";
+    let firstKey = "";
+    let lastKey = "";
     for (const bucket of this.buckets.filter(({ size }) => size > 0)) {
       for (const key of [...bucket.keys()].sort()) {
         const value = bucket.get(key)!;

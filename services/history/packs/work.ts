@@ -1,13 +1,13 @@
 import { availableParallelism } from "node:os";
 import { memory } from "../../memory/budget.js";
 import { Threads } from "../../model/threads.js";
-import { buffersIn, type Jobs, runJob } from "./jobs.js";
+import { buffersIn, type PackJobs, runJob } from "./jobs.js";
 
 /** Runs compression or encryption somewhere. */
-export type Work = <Name extends keyof Jobs>(
+export type Work = <Name extends keyof PackJobs>(
   name: Name,
-  ...values: Parameters<Jobs[Name]>
-) => Promise<ReturnType<Jobs[Name]>>;
+  ...values: Parameters<PackJobs[Name]>
+) => Promise<ReturnType<PackJobs[Name]>>;
 
 const given = new WeakSet<ArrayBufferLike>();
 

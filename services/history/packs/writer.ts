@@ -3,22 +3,22 @@ import { createHash, hash } from "node:crypto";
 import { crc32c } from "@node-rs/crc32";
 import { ChunkCutter, type ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
-import { lengthOf, type RevisionId, type Run } from "../../model/loan.js";
+import { lengthOf, type RevisionId, type Run } from "../../model/delta.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import { spend } from "../../model/spent-buffers.js";
 import { encodeOperation } from "../../storage/journal/record.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import { BlockKind, type Compressed } from "./block.js";
 import { type BlockOptions, BlockWriter } from "./block-writer.js";
-import { joined, sha256Of } from "./bytes.js";
+import { concatenated, sha256Of } from "./bytes.js";
 import { Chunker, WHOLE_BYTES_MAX } from "./chunker.js";
-import { type Chunk, Chunks, placesOf } from "./chunks.js";
-import { encodeChange, encodePath, receiptKey, type StoredBody, type StoredLoan } from "./entries.js";
+import { type Chunk, Chunks, locationsOf } from "./chunks.js";
+import { DeltaWriter } from "./delta-writer.js";
+import { encodePackedChange, encodePath, receiptKey, type StoredBody, type StoredDelta } from "./entries.js";
 import { type KeyOrder, revisionKey } from "./key-order.js";
-import { LoanWriter } from "./loan-writer.js";
 import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
 import type { Packs } from "./packs.js";
-import { readBack, type Written } from "./read-back.js";
+import { readBack, type WrittenBytes } from "./read-back.js";
 import { asKey, TableBuilder } from "./table.js";
 import { Throttle } from "./throttle.js";
 
@@ -40,7 +40,7 @@ export interface AddedContent {
   readonly object?: string;
 }
 
-export type AddedBody = AddedContent | StoredLoan;
+export type AddedBody = AddedContent | StoredDelta;
 
 type Parts = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -58,10 +58,10 @@ export class PackWriter implements AsyncDisposable {
   private readonly blocks: BlockWriter;
   private readonly chunks: Chunks;
   private readonly throttle: Throttle;
-  private readonly loans: LoanWriter;
+  private readonly deltas: DeltaWriter;
   private readonly revisions = new TableBuilder();
   private readonly receipts = new TableBuilder();
-  private readonly contents = new Map<string, AddedContent & Pick<Written, "crc">>();
+  private readonly contents = new Map<string, AddedContent & Pick<WrittenBytes, "crc">>();
   private state: "writing" | "closed" | "finished" = "writing";
 
   private constructor(
@@ -73,7 +73,7 @@ export class PackWriter implements AsyncDisposable {
     this.blocks = new BlockWriter(handle, packs, options);
     this.chunks = new Chunks(this.blocks);
     this.throttle = options.throttle ?? new Throttle(0);
-    this.loans = new LoanWriter(this.blocks, this.throttle);
+    this.deltas = new DeltaWriter(this.blocks, this.throttle);
   }
 
   static async create(packs: Packs, options: PackOptions): Promise<PackWriter> {
@@ -110,7 +110,8 @@ export class PackWriter implements AsyncDisposable {
     const found = chunker && !isDigested ? createHash("sha256") : undefined;
     const chunks: Chunk[] = [];
     const parts: Uint8Array[] = [];
-    let [readBytes, crc] = [0, 0];
+    let readBytes = 0;
+    let crc = 0;
     for await (const part of read()) {
       readBytes += part.length;
       if (readBytes > sizeBytes) throw new ContentMismatchError();
@@ -122,7 +123,7 @@ export class PackWriter implements AsyncDisposable {
       spend(part.length);
       await this.throttle.spend(part.length);
     }
-    const whole = parts.length === 1 ? parts[0]! : joined(parts);
+    const whole = parts.length === 1 ? parts[0]! : concatenated(parts);
     const matches = list ? crc === list.crc : (chunker ? found?.digest() : sha256Of(whole))?.equals(sha256);
     if (readBytes !== sizeBytes || matches === false) throw new ContentMismatchError();
     if (chunker) await this.addChunks(chunker.end(), chunks);
@@ -133,17 +134,17 @@ export class PackWriter implements AsyncDisposable {
     return added;
   }
 
-  /** Takes a content that borrows, as `LoanWriter.add` does. The caller vouches that `lender` is in a pack that counts. */
-  async addLoan(
+  /** Takes a content that borrows, as `DeltaWriter.add` does. The caller vouches that `deltaBase` is in a pack that counts. */
+  async addDelta(
     id: RevisionId,
     { sizeBytes }: Pick<Content, "sizeBytes">,
-    lender: RevisionId,
+    deltaBase: RevisionId,
     runs: readonly Run<unknown>[],
     own: Parts,
-  ): Promise<StoredLoan> {
-    const loan = await this.loans.add(id, lender, runs, own);
-    assert.equal(lengthOf(loan.runs), sizeBytes, "the runs of a loan make up its content");
-    return loan;
+  ): Promise<StoredDelta> {
+    const delta = await this.deltas.add(id, deltaBase, runs, own);
+    assert.equal(lengthOf(delta.runs), sizeBytes, "the runs of a loan make up its content");
+    return delta;
   }
 
   /** Takes a block whose contents the caller has placed and checked itself, and returns its number. */
@@ -161,7 +162,7 @@ export class PackWriter implements AsyncDisposable {
     for (const { record, body, externalBody, generation } of packed.changes) {
       const [change, another] = record.changes;
       assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
-      const value = encodeChange({
+      const value = encodePackedChange({
         record,
         generation,
         body: this.stored(body, change.content),
@@ -182,7 +183,7 @@ export class PackWriter implements AsyncDisposable {
     await this.chunks.place();
     await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES));
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
-    await this.blocks.addTable(BlockKind.loans, this.loans.table.blocks(this.throttle));
+    await this.blocks.addTable(BlockKind.loans, this.deltas.table.blocks(this.throttle));
     const ref = { name: this.options.name, ...(await this.blocks.end()) };
     await this.close();
     using reader = this.packs.fresh();
@@ -214,15 +215,15 @@ export class PackWriter implements AsyncDisposable {
   }
 
   private stored(body: GivenBody, content: Content | undefined): StoredBody {
-    if (body === "lost" || "lender" in body) return body;
+    if (body === "lost" || "deltaBase" in body) return body;
     const added = "chunks" in body ? body : undefined;
     assert.equal(added?.digest, content && asKey(content.sha256), "a body is that of its content");
     if (added?.object) return [{ object: added.object, block: 0, offset: 0, length: added.sizeBytes }];
-    return placesOf(added?.chunks ?? []);
+    return locationsOf(added?.chunks ?? []);
   }
 
-  private *written(): Generator<Written> {
-    yield this.loans.written();
-    for (const { crc, chunks } of this.contents.values()) yield { crc, places: placesOf(chunks) };
+  private *written(): Generator<WrittenBytes> {
+    yield this.deltas.written();
+    for (const { crc, chunks } of this.contents.values()) yield { crc, locations: locationsOf(chunks) };
   }
 }

@@ -4,10 +4,10 @@ import { contentAt } from "../../model/record.js";
 import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";
 import type { Spill, SpillList, SpillMap, SpillSet } from "../../volume/spill/spill.js";
-import { addToFilter, emptyFilter, hashOf, mayHold } from "../heads/bloom.js";
+import { addToFilter, bloomHashOf, emptyFilter, mayHold } from "../heads/bloom.js";
 import type { PackedPath } from "../packs/pack.js";
 import { changeIn } from "../packs/packed-change.js";
-import { sieveOf } from "../packs/stored-path.js";
+import { recordFilterOf } from "../packs/stored-path.js";
 import { asKey } from "../packs/table.js";
 import type { Archive } from "../store/archive.js";
 import { byRevision, type Named, type Numbered, sortKeyOf } from "./selection.js";
@@ -15,7 +15,7 @@ import { byRevision, type Named, type Numbered, sortKeyOf } from "./selection.js
 /** Each pass reads the records of all packs. What lies further away is found by the purge of those on the way. */
 const PASSES_MAX = 4;
 /** With more digests and paths, the sieve would let most records pass. */
-const SIEVED_MAX = 50_000;
+const FILTERED_MAX = 50_000;
 
 interface Seen extends Numbered {
   readonly digest: string | undefined;
@@ -79,19 +79,20 @@ export class CopySearch {
   private async scan(byDigest: SpillList<Seen>, byPath: SpillList<Seen>): Promise<void> {
     const { paths, digests } = this;
     const filter = emptyFilter(this.keyCount);
-    for (const keys of [paths.keys(), digests.keys()]) for await (const key of keys) addToFilter(filter, hashOf(key));
-    const sieve =
-      this.keyCount <= SIEVED_MAX &&
-      sieveOf(await Array.fromAsync(paths.keys()), await Array.fromAsync(digests.keys()));
+    for (const keys of [paths.keys(), digests.keys()])
+      for await (const key of keys) addToFilter(filter, bloomHashOf(key));
+    const recordFilter =
+      this.keyCount <= FILTERED_MAX &&
+      recordFilterOf(await Array.fromAsync(paths.keys()), await Array.fromAsync(digests.keys()));
     const onDamage = (): void => {
       this.isDoubtful = true;
     };
     for await (const stored of this.archive.storedPaths(onDamage)) {
       await giveWay();
-      for (const seen of !sieve || stored.mayMatch(sieve) ? revisionsIn(stored.decode()) : []) {
-        if (seen.digest && mayHold(filter, hashOf(seen.digest))) await byDigest.push(seen);
+      for (const seen of !recordFilter || stored.mayMatch(recordFilter) ? revisionsIn(stored.decode()) : []) {
+        if (seen.digest && mayHold(filter, bloomHashOf(seen.digest))) await byDigest.push(seen);
         // `addEdits` needs all revisions of a path, and the sieve promises that only for its own paths.
-        if (mayHold(filter, hashOf(seen.path)) && (!sieve || (await paths.has(seen.path))))
+        if (mayHold(filter, bloomHashOf(seen.path)) && (!recordFilter || (await paths.has(seen.path))))
           await byPath.push(seen.isEdit ? seen : { ...seen, digest: undefined });
       }
     }

@@ -1,4 +1,4 @@
-import type { RevisionId } from "../../model/loan.js";
+import type { RevisionId } from "../../model/delta.js";
 import { contentAt } from "../../model/record.js";
 import { type Items, mapped } from "../../model/sequences.js";
 import { giveWay } from "../../scheduler/waits.js";

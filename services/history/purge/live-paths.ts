@@ -3,8 +3,8 @@ import { isBelow, isWithin } from "../../model/path.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Needs } from "../compaction/forgetting.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { isInSnapshot } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { isInSnapshot } from "../manifest/snapshot-retention.js";
 import { lackingAlso, withUncaptured } from "../snapshots/captured-states.js";
 
 /**
@@ -13,7 +13,8 @@ import { lackingAlso, withUncaptured } from "../snapshots/captured-states.js";
  */
 export async function needsBelow({ snapshots = [] }: Manifest, top: string): Promise<Needs> {
   // The pattern `name/` excludes all below `name`, and not a file of that name.
-  const [withoutTop, withoutBelow] = [new Set<number>(), new Set<number>()];
+  const withoutTop = new Set<number>();
+  const withoutBelow = new Set<number>();
   for (const snapshot of snapshots) {
     if (!isBelow(top, snapshot.path)) continue;
     const globs = globsOf(snapshot);

@@ -8,7 +8,7 @@ import { SPILL_LIMITS } from "../../volume/spill/limits.js";
 export const REVISION_BYTES = 420;
 
 /** Cuts `items` into parts for the steps that need arrays. A part takes about as much memory as a spill. */
-export async function* partsOf<Item>(items: Items<Item>, revisionsOf = (_: Item) => 1): AsyncGenerator<Item[]> {
+export async function* purgePartsOf<Item>(items: Items<Item>, revisionsOf = (_: Item) => 1): AsyncGenerator<Item[]> {
   const part: Item[] = [];
   let sizeBytes = 0;
   for await (const item of items) {

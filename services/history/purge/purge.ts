@@ -3,21 +3,21 @@ import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/pa
 import { type Items, mapped } from "../../model/sequences.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { isHistoryName, shownName } from "../../volume/history-root.js";
-import { unlessFull } from "../../volume/spending.js";
+import { unlessFull } from "../../volume/reserve-use.js";
 import { Spill, type SpillList } from "../../volume/spill/spill.js";
 import { unless } from "../../volume/volume.js";
-import type { Lapse } from "../compaction/forgetting.js";
+import type { TombstoneExpiry } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";
-import { hotAmong } from "../coordination/offer.js";
+import { hotAmong } from "../coordination/reservation.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { needOf } from "../manifest/deleted.js";
 import { Removals } from "../retention/removals.js";
 import { CopySearch } from "./copies.js";
 import { asUncaptured, needsBelow } from "./live-paths.js";
-import { PurgeMemory, partsOf } from "./purge-memory.js";
+import { PurgeMemory, purgePartsOf } from "./purge-memory.js";
 import { type Remaining, RemainingList } from "./remaining.js";
-import { headsOf, type Named, type PurgeHead, type PurgeTarget, Selection, sortKeyOf } from "./selection.js";
-import { Survey } from "./survey.js";
+import { type Named, type PurgeHead, PurgeSelection, type PurgeTarget, sortKeyOf, targetHeadsOf } from "./selection.js";
+import { PurgeSurvey } from "./survey.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
 
 /** Enough to show where a moved tree came from. */
@@ -114,7 +114,7 @@ export class Purge implements AsyncDisposable {
     this.memory.isRemoving = true;
     await this.erase(heads, survey);
     await this.forget(survey);
-    await run.withRetries(() => run.tendTables(true));
+    await run.withRetries(() => run.maintainTables(true));
     const { generation } = await run.manifest();
     const suspects = await suspectsOf(dependencies, survey.going);
     // Each replica empties its caches when it reads the manifest. A copy that was made meanwhile gets into a pack.
@@ -123,10 +123,10 @@ export class Purge implements AsyncDisposable {
     const gone = mapped(survey.named, async (each) => ((await left.has(sortKeyOf(each))) ? undefined : each));
     using operations = this.spill.set();
     await operations.setAll(mapped(gone, ({ operation }) => [operation, true] as const));
-    const look = async () => await leftoversOf(dependencies, await run.manifest(), generation, operations, suspects);
-    let leftovers = await look();
+    const probe = async () => await leftoversOf(dependencies, await run.manifest(), generation, operations, suspects);
+    let leftovers = await probe();
     // Another replica may just have replaced a pack, and not removed it yet.
-    if (leftovers.length > 0) leftovers = await run.removeSources().catch(unlessFull).then(look);
+    if (leftovers.length > 0) leftovers = await run.removeSources().catch(unlessFull).then(probe);
     return await this.report(survey, { removed: run.removed, gone, leftovers, isDoubtful });
   }
 
@@ -137,7 +137,7 @@ export class Purge implements AsyncDisposable {
       keepsLive || type === "nothing" ? path : undefined,
     );
     let hasPassed = false;
-    for await (const paths of partsOf(deleted)) {
+    for await (const paths of purgePartsOf(deleted)) {
       const hot = await hotAmong(this.dependencies.volume, paths);
       if (await this.steps.retire([...hot].map(pathHash))) hasPassed = true;
     }
@@ -145,33 +145,34 @@ export class Purge implements AsyncDisposable {
   }
 
   /** Removes the revisions before the heads. */
-  private async erase(heads: Items<PurgeHead>, { deleted }: Survey): Promise<void> {
+  private async erase(heads: Items<PurgeHead>, { deleted }: PurgeSurvey): Promise<void> {
     const { dependencies, run, target } = this;
     // A snapshot that excludes a path lets it go only as a whole.
     using whole = await this.spill.setOf(target.keepsLive ? deleted : [], ({ path }) => [path]);
     const others = mapped(heads, async (head) => ((await whole.has(head.path)) ? undefined : head));
     await run.erasing.remove(async (manifest) =>
-      mapped(new Selection(dependencies, manifest, run.throttle).of(target, others), ({ digest: _digest, ...each }) =>
-        each.reason || each.isLast ? undefined : each,
+      mapped(
+        new PurgeSelection(dependencies, manifest, run.throttle).of(target, others),
+        ({ digest: _digest, ...each }) => (each.reason || each.isLast ? undefined : each),
       ),
     );
   }
 
-  private async forget({ deleted }: Survey): Promise<void> {
+  private async forget({ deleted }: PurgeSurvey): Promise<void> {
     const { dependencies, run } = this;
     const { path: top, keepsLive } = this.target;
     const forgetAll = async (): Promise<void> => {
       const needs = keepsLive ? await needsBelow(await run.manifest(), top) : undefined;
-      for await (const part of partsOf(deleted, ({ changes }) => changes))
-        await run.erasing.forget(part, lapseAt(part), needs);
+      for await (const part of purgePartsOf(deleted, ({ changes }) => changes))
+        await run.erasing.forget(part, expiryAt(part), needs);
     };
     await (keepsLive && deleted.length > 0 ? asUncaptured(dependencies, top, forgetAll) : forgetAll());
   }
 
   /** Notes the named revisions that are still there, and returns their keys. */
   private findLeft(heads: Items<PurgeHead>) {
-    return this.run.steadily(async (manifest) => {
-      const selection = new Selection(this.dependencies, manifest, this.run.throttle);
+    return this.run.withManifestRetry(async (manifest) => {
+      const selection = new PurgeSelection(this.dependencies, manifest, this.run.throttle);
       // Nothing is noted before all is read, since another writer may make this begin again.
       using named = this.spill.list<Named>();
       await named.pushAll(selection.of(this.target, heads));
@@ -186,7 +187,7 @@ export class Purge implements AsyncDisposable {
   }
 
   private async heads(): Promise<SpillList<PurgeHead>> {
-    const heads = await this.spill.listOf(headsOf(this.dependencies, this.target));
+    const heads = await this.spill.listOf(targetHeadsOf(this.dependencies, this.target));
     if (heads.length > 0 || !this.dependencies.batons.cold.isOn) return heads;
     const { path } = this.target;
     // Retention or another purge may have forgotten the path since the call began.
@@ -200,17 +201,17 @@ export class Purge implements AsyncDisposable {
   }
 
   /** The sharers have to be found before the rewrite, which hands the bytes over to them. */
-  private survey(heads: Items<PurgeHead>): Promise<Survey> {
-    return this.run.steadily(async (manifest) => {
+  private survey(heads: Items<PurgeHead>): Promise<PurgeSurvey> {
+    return this.run.withManifestRetry(async (manifest) => {
       using onFailure = new DisposableStack();
-      const survey = onFailure.use(new Survey(this.dependencies, this.spill, manifest, this.run.throttle));
+      const survey = onFailure.use(new PurgeSurvey(this.dependencies, this.spill, manifest, this.run.throttle));
       await survey.run(this.target, heads);
       onFailure.move();
       return survey;
     });
   }
 
-  private async report({ named, sharers, later, selection }: Survey, result: Result): Promise<Purged> {
+  private async report({ named, sharers, later, selection }: PurgeSurvey, result: Result): Promise<Purged> {
     const { dependencies, remaining } = this;
     const { removed, gone, leftovers } = result;
     const copies = new CopySearch(dependencies.archive, this.spill);
@@ -264,7 +265,7 @@ function unfinished(cause: unknown): unknown {
 }
 
 /** Lets exactly these deletions go. A path that has changed since has revisions which the purge has not named. */
-function lapseAt(heads: readonly PurgeHead[]): Lapse {
+function expiryAt(heads: readonly PurgeHead[]): TombstoneExpiry {
   const operations = new Map(heads.map(({ path, operation }) => [path, operation]));
   return (manifest) => {
     const isNeeded = needOf(manifest);

@@ -1,6 +1,6 @@
 import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
+import type { RevisionId } from "../../model/delta.js";
 import { byText } from "../../model/event-loop.js";
-import type { RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, contentAt } from "../../model/record.js";
 import type { Items } from "../../model/sequences.js";
@@ -8,12 +8,12 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { SpillList } from "../../volume/spill/spill.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { needOf } from "../manifest/deleted.js";
-import { needsDeleted, snapshotsWith } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { needsDeleted, snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
-import { type Expired, packedPath, protectionOf, tenuresOf } from "../retention/retention.js";
+import { type ExpiredChange, lifetimesOf, packedPath, protectionOf } from "../retention/retention.js";
 import { needsBelow } from "./live-paths.js";
 
 /** On a full volume, a purge has all that it names in memory, compressed. */
@@ -29,7 +29,7 @@ export interface PurgeTarget {
 }
 
 /** A packed revision that a purge names. `first` and `last` are its number. */
-export interface Named extends Expired, RevisionId {
+export interface Named extends ExpiredChange, RevisionId {
   /** Undefined without content, and for an empty file, which holds nothing. */
   readonly digest: string | undefined;
   /** Why it stays; undefined if it goes. */
@@ -53,13 +53,13 @@ export const sortKeyOf = ({ path, revision }: Numbered): string => `${path}\0${S
 export type PurgeHead = Pick<HeadEntry, "path" | "type" | "revision" | "operation" | "timeMs">;
 
 /** A path that goes altogether. */
-export interface Deleted extends PurgeHead {
+export interface PurgedPath extends PurgeHead {
   /** How many of its changes are left when it is forgotten. */
   readonly changes: number;
 }
 
 /** The packed heads of the paths that `target` names. */
-export async function* headsOf({ archive }: HistoryDependencies, target: PurgeTarget): AsyncGenerator<PurgeHead> {
+export async function* targetHeadsOf({ archive }: HistoryDependencies, target: PurgeTarget): AsyncGenerator<PurgeHead> {
   let first: HeadEntry | undefined;
   let count = 0;
   let wasFile = false;
@@ -84,7 +84,7 @@ export async function* headsOf({ archive }: HistoryDependencies, target: PurgeTa
 }
 
 /** Reads the revisions that a purge names from the packs of one manifest. */
-export class Selection {
+export class PurgeSelection {
   /** Whether a pack that may have more is damaged. */
   isDoubtful = false;
   /** Whether any revision that the target names is removed already. */
@@ -100,11 +100,12 @@ export class Selection {
   async *of(
     { path: top, revision: only, keepsLive }: PurgeTarget,
     heads: Items<PurgeHead>,
-    deleted?: SpillList<Deleted>,
+    deleted?: SpillList<PurgedPath>,
   ): AsyncGenerator<Named> {
     const { dependencies, manifest, throttle } = this;
     const { packs, tables } = dependencies.archive;
-    const [isProtected, isPinned] = [protectionOf(manifest), protectionOf({ ...manifest, holds: [], snapshots: [] })];
+    const isProtected = protectionOf(manifest);
+    const isPinned = protectionOf({ ...manifest, holds: [], snapshots: [] });
     const isNeeded = needOf(manifest);
     const needs = keepsLive ? await needsBelow(manifest, top) : needsDeleted;
     let count = 0;
@@ -113,31 +114,29 @@ export class Selection {
       const newest = await tables.find(manifest, path);
       // The path is forgotten by now, and may have a new file. Without a head, every pack would be asked for it.
       if (!newest || newest.revision < head.revision) continue;
-      const { stretches, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
+      const { ranges, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
       this.isDoubtful ||= !isWhole;
-      const tenures = new Map(tenuresOf(manifest, path, stretches).map((each) => [each.last, each]));
+      const lifetimes = new Map(lifetimesOf(manifest, path, ranges).map((each) => [each.last, each]));
       const same = newest.revision === head.revision ? newest : await dependencies.archive.at(path, head.revision);
       if (same && same.operation !== head.operation) continue;
-      this.hasGaps ||= stretches.some(
-        ({ pack, first, last }) => !pack && (only === 0 || (first <= only && only <= last)),
-      );
+      this.hasGaps ||= ranges.some(({ pack, first, last }) => !pack && (only === 0 || (first <= only && only <= last)));
       const isDeleted = only === 0 && (keepsLive || head.type === "nothing");
-      const isGoing = isDeleted && !isNeeded(head) && !needs(manifest, [...tenures.values()]);
-      if (isGoing) await deleted?.push({ ...head, changes: keepsLive ? tenures.size : 1 });
+      const isGoing = isDeleted && !isNeeded(head) && !needs(manifest, [...lifetimes.values()]);
+      if (isGoing) await deleted?.push({ ...head, changes: keepsLive ? lifetimes.size : 1 });
       for (const pack of holders)
         for (const { record } of (await packs.path(pack, path))?.changes ?? []) {
           const change = changeIn({ record });
-          const tenure = tenures.get(change.revision);
-          if (!tenure) continue;
-          for (let revision = tenure.first; revision <= Math.min(tenure.last, head.revision); revision++) {
+          const lifetime = lifetimes.get(change.revision);
+          if (!lifetime) continue;
+          for (let revision = lifetime.first; revision <= Math.min(lifetime.last, head.revision); revision++) {
             const content = contentAt(change, revision);
             const isHead = revision === head.revision;
             // A directory, or a deletion that a pin or a snapshot needs, holds nothing.
             if ((only > 0 && revision !== only) || ((isHead || keepsLive) && !content && !isGoing)) continue;
-            const one = { ...tenure, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
+            const one = { ...lifetime, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
             // The change that found one from outside has ended that.
             const held =
-              revision < tenure.last ? { ...one, untilMs: record.timeMs, untilGeneration: one.generation } : one;
+              revision < lifetime.last ? { ...one, untilMs: record.timeMs, untilGeneration: one.generation } : one;
             const snapshots = snapshotsWith(manifest, held).map(({ name }) => name);
             const protection = isPinned(held)
               ? "PINNED"

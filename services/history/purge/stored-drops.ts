@@ -1,19 +1,19 @@
 import { drawFor } from "../../access/call-memory.js";
 import { OWN_WORK } from "../../access/shares.js";
-import { keyOf, type RevisionId } from "../../model/loan.js";
+import { keyOf, type RevisionId } from "../../model/delta.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Maintenance } from "../compaction/maintenance.js";
+import { deltasOn, memberOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { loansFrom, memberOf } from "../loans/borrowers.js";
-import { snapshotsWith } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { snapshotsWith } from "../manifest/snapshot-retention.js";
 import { changeIn } from "../packs/packed-change.js";
 import { protectionOf } from "../retention/retention.js";
-import { joined, lackingAlso } from "../snapshots/captured-states.js";
+import { lackingAlso, mergeUncaptured } from "../snapshots/captured-states.js";
 import { sharesOf } from "../store/pack-shares.js";
 import { REVISION_BYTES } from "./purge-memory.js";
-import { type Named, Selection } from "./selection.js";
+import { type Named, PurgeSelection } from "./selection.js";
 
 /** The gap of a removed revision takes about as much as its record, so only what exceeds this is freed. */
 const RECORD_BYTES = 256;
@@ -40,13 +40,13 @@ export class StoredDrops {
     const { packs } = this.dependencies.archive;
     await this.settle();
     const heads = await this.headsOf(wanted);
-    return await this.run.steadily(async (manifest) => {
+    return await this.run.withManifestRetry(async (manifest) => {
       const free = await this.unprotected(manifest, heads, wanted);
       const byKey = new Map(free.map((each) => [keyOf(each), each]));
       const isFree = memberOf(free);
       // The bytes of a delta base would only move to the revision that depends on them.
-      for (const { lender, borrower } of await loansFrom(packs, manifest, free))
-        if (!isFree(borrower)) byKey.delete(keyOf(lender));
+      for (const { deltaBase, dependent } of await deltasOn(packs, manifest, free))
+        if (!isFree(dependent)) byKey.delete(keyOf(deltaBase));
       const namedIn = (packed: Parameters<typeof changeIn>[0]) => {
         const { path, revision, external } = changeIn(packed);
         return byKey.get(keyOf({ path, revision: external ? revision - 1 : revision }));
@@ -89,7 +89,7 @@ export class StoredDrops {
     const operations = new Map(wanted.map((each) => [keyOf(each), each.operation]));
     const isProtected = protectionOf(this.keepers(manifest));
     // The selection would index all pins anew for each path.
-    const selection = new Selection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
+    const selection = new PurgeSelection(this.dependencies, { ...manifest, pins: [] }, this.run.throttle);
     using drawn = drawFor(OWN_WORK, "purges");
     const found: Named[] = [];
     for (const head of heads) {
@@ -117,7 +117,7 @@ export class StoredDrops {
       for (const snapshot of now.snapshots ?? []) {
         const alone = { ...now, snapshots: [snapshot] };
         const lost = givesWay(snapshot) ? going.filter((each) => snapshotsWith(alone, each).length > 0) : [];
-        snapshots.push(await lackingAlso(snapshot, joined(lost.map(({ path }) => path))));
+        snapshots.push(await lackingAlso(snapshot, mergeUncaptured(lost.map(({ path }) => path))));
       }
       return snapshots.some((each, at) => each !== now.snapshots?.[at]) ? { ...now, snapshots } : undefined;
     });

@@ -1,26 +1,33 @@
 import { flattened, type Items, mapped } from "../../model/sequences.js";
 import type { Spill, SpillList } from "../../volume/spill/spill.js";
 import { byPack } from "../compaction/by-pack.js";
+import { holdersOf } from "../deltas/dependents.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { holdersOf } from "../loans/borrowers.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type LaterHolders, laterHoldersOf } from "./later-holders.js";
-import { partsOf } from "./purge-memory.js";
-import { type Deleted, type Named, type Numbered, type PurgeHead, type PurgeTarget, Selection } from "./selection.js";
+import { purgePartsOf } from "./purge-memory.js";
+import {
+  type Named,
+  type Numbered,
+  type PurgedPath,
+  type PurgeHead,
+  PurgeSelection,
+  type PurgeTarget,
+} from "./selection.js";
 
 /** `holdersOf` keeps the location of each chunk. Those of so many bytes take about the memory of a revision. */
 const LOCATED_BYTES = 128 * 1024;
 
 /** What a purge has to find out before it removes anything. */
-export class Survey implements Disposable {
+export class PurgeSurvey implements Disposable {
   /** In the order of the heads. */
   readonly named: SpillList<Named>;
-  readonly deleted: SpillList<Deleted>;
+  readonly deleted: SpillList<PurgedPath>;
   /** The revisions that share stored bytes with those that go. Some may go themselves, or come twice. */
   readonly sharers: SpillList<Numbered>;
-  readonly selection: Selection;
+  readonly selection: PurgeSelection;
   later: LaterHolders = { found: [], unsearched: 0 };
 
   constructor(
@@ -32,7 +39,7 @@ export class Survey implements Disposable {
     this.named = spill.list();
     this.deleted = spill.list();
     this.sharers = spill.list();
-    this.selection = new Selection(dependencies, manifest, throttle);
+    this.selection = new PurgeSelection(dependencies, manifest, throttle);
   }
 
   get going(): AsyncIterable<Named> {
@@ -44,7 +51,10 @@ export class Survey implements Disposable {
     // A purge of all revisions names each one that stays.
     const [only] = target.revision > 0 ? await Array.fromAsync(this.named) : [];
     if (only?.digest) {
-      const all = new Selection(this.dependencies, this.manifest, this.throttle).of({ ...target, revision: 0 }, heads);
+      const all = new PurgeSelection(this.dependencies, this.manifest, this.throttle).of(
+        { ...target, revision: 0 },
+        heads,
+      );
       this.later = await laterHoldersOf(this.dependencies, this.spill, only, all);
     }
     await this.findSharers();
@@ -58,14 +68,14 @@ export class Survey implements Disposable {
     const { manifest } = this;
     const { packs } = this.dependencies.archive;
     let hasLoans = false;
-    for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
+    for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasDeltas(pack).catch(() => true));
     // Without a loan, a small content is shared only as a whole, and its digest finds that.
     const shared = mapped(this.going, (each) =>
       each.digest && (hasLoans || each.sizeBytes > WHOLE_BYTES_MAX) ? each : undefined,
     );
     // Each part reads the records of all packs with its bytes, so it should lie in few.
     const lists = [...(await byPack(this.spill, shared)).values()];
-    for await (const part of partsOf(flattened(lists), ({ sizeBytes }) => 1 + sizeBytes / LOCATED_BYTES))
+    for await (const part of purgePartsOf(flattened(lists), ({ sizeBytes }) => 1 + sizeBytes / LOCATED_BYTES))
       await this.sharers.pushAll(await holdersOf(packs, manifest, part));
     for (const list of lists) list[Symbol.dispose]();
   }

@@ -41,7 +41,8 @@ class PolicyTable {
 
   /** For a source that leaves the tree of a policy, and does not enter that of another. */
   carryInherited({ source, target }: Move): void {
-    const [left, found] = [this.above(source), this.at(target)];
+    const left = this.above(source);
+    const found = this.at(target);
     // A policy that forgets deleted paths is one for temporary names. What is moved out of there is not temporary.
     if (!left || !found || left.deletedMs || this.byPath.has(source) || !isWithin(source, found.path)) return;
     const union = unionOf(left, found);
@@ -54,7 +55,8 @@ class PolicyTable {
     const own = [...this.byPath.values()].filter(({ path }) => isWithin(path, source));
     for (const policy of own.sort((left, right) => left.path.length - right.path.length)) {
       const path = target + policy.path.slice(source.length);
-      const [there, found] = [this.byPath.get(path), this.at(path)];
+      const there = this.byPath.get(path);
+      const found = this.at(path);
       if (there && !isCarried(there)) continue;
       // An administrator has made this exception from these very rules, and it reaches no other file's revisions.
       const isRenamed = mayKeepLess && !there && hasSameRules(this.above(policy.path), found);

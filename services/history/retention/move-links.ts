@@ -10,14 +10,14 @@ import { expiredOf, type Policy } from "../manifest/policy.js";
 import { isPackDamage } from "../packs/failures.js";
 import { changeIn } from "../packs/packed-change.js";
 import type { Throttle } from "../packs/throttle.js";
-import { type Expired, packedPath, type Stretch } from "./retention.js";
+import { type ExpiredChange, packedPath, type RevisionRange } from "./retention.js";
 
 /** How many earlier names of a file are searched for a pin. */
 const NAMES_MAX = 64;
 
 /** The newest change that brought the file from another path, at or before `revision`. */
-const arrivalIn = (stretches: readonly Stretch[], revision = Number.POSITIVE_INFINITY): Stretch | undefined =>
-  stretches.reduce<Stretch | undefined>(
+const arrivalIn = (ranges: readonly RevisionRange[], revision = Number.POSITIVE_INFINITY): RevisionRange | undefined =>
+  ranges.reduce<RevisionRange | undefined>(
     (newest, each) => (each.movedFrom && each.last <= revision && each.last > (newest?.last ?? 0) ? each : newest),
     undefined,
   );
@@ -26,15 +26,15 @@ const arrivalIn = (stretches: readonly Stretch[], revision = Number.POSITIVE_INF
  * Lets the newest move to a path stand for the file's time under its old name. Rules that keep the start of a period then
  * keep the move for as long as they reach back to before it, and with it the way to the revisions that they keep there.
  */
-function withFormerTime(tenures: Expired[], stretches: readonly Stretch[]): Expired[] {
-  const arrival = arrivalIn(stretches);
-  if (!arrival || arrival.movedFrom!.revision < 2) return tenures;
-  return tenures.map((each) => (each.last === arrival.last ? { ...each, fromMs: 1 } : each));
+function withFormerTime(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
+  const arrival = arrivalIn(ranges);
+  if (!arrival || arrival.movedFrom!.revision < 2) return lifetimes;
+  return lifetimes.map((each) => (each.last === arrival.last ? { ...each, fromMs: 1 } : each));
 }
 
 /** All the time for which readers of the past get each change. */
-export function withAllTimes(tenures: Expired[], stretches: readonly Stretch[]): Expired[] {
-  const former = withFormerTime(tenures, stretches);
+export function withAllTimes(lifetimes: ExpiredChange[], ranges: readonly RevisionRange[]): ExpiredChange[] {
+  const former = withFormerTime(lifetimes, ranges);
   if (!former.some(({ untilFoundMs }) => untilFoundMs)) return former;
   return former.map((each) => ({ ...each, untilMs: Math.max(each.untilMs, each.untilFoundMs ?? 0) }));
 }
@@ -42,13 +42,13 @@ export function withAllTimes(tenures: Expired[], stretches: readonly Stretch[]):
 /** As `expiredOf`. A change that stays only for those other times uses none of the bytes that older revisions may take. */
 export function expiredWithMove(
   policy: Policy,
-  tenures: Expired[],
-  stretches: readonly Stretch[],
+  lifetimes: ExpiredChange[],
+  ranges: readonly RevisionRange[],
   nowMs: number,
-): Expired[] {
-  const expired = expiredOf(policy, tenures, nowMs);
-  const former = withAllTimes(tenures, stretches);
-  if (former === tenures) return expired;
+): ExpiredChange[] {
+  const expired = expiredOf(policy, lifetimes, nowMs);
+  const former = withAllTimes(lifetimes, ranges);
+  if (former === lifetimes) return expired;
   const stillExpired = new Set(expiredOf(policy, former, nowMs).map(({ last }) => last));
   return expired.filter(({ last }) => stillExpired.has(last));
 }
@@ -67,12 +67,12 @@ export class MoveLinks {
   /** Those of the `expired` changes of one path that lead to a pinned revision under an earlier name. */
   async pinnedAmong(
     packs: Manifest,
-    expired: readonly Expired[],
-    stretches: readonly Stretch[],
-  ): Promise<Set<Expired>> {
-    const found = new Set<Expired>();
+    expired: readonly ExpiredChange[],
+    ranges: readonly RevisionRange[],
+  ): Promise<Set<ExpiredChange>> {
+    const found = new Set<ExpiredChange>();
     if (this.pinned.size === 0 || expired.length === 0) return found;
-    const sources = new Map(stretches.flatMap(({ last, movedFrom }) => (movedFrom ? [[last, movedFrom]] : [])));
+    const sources = new Map(ranges.flatMap(({ last, movedFrom }) => (movedFrom ? [[last, movedFrom]] : [])));
     for (const change of expired) if (await this.leadsToPin(packs, sources.get(change.last))) found.add(change);
     return found;
   }
@@ -81,15 +81,15 @@ export class MoveLinks {
     let source = first;
     for (let names = 0; source && names < NAMES_MAX; names++) {
       const { path, revision }: MoveEnd = source;
-      const { stretches, isWhole } = await packedPath(this.dependencies, packs, path, undefined, this.throttle);
+      const { ranges, isWhole } = await packedPath(this.dependencies, packs, path, undefined, this.throttle);
       // A file that had this name before, and was moved away, is another one.
-      const since = stretches.reduce(
+      const since = ranges.reduce(
         (most, { last, movedTo }) => (movedTo && last < revision ? Math.max(most, last) : most),
         0,
       );
       if (!isWhole || this.pinned.get(path)?.some((pin) => since < pin.revision && pin.revision <= revision))
         return true;
-      const arrival = arrivalIn(stretches, revision);
+      const arrival = arrivalIn(ranges, revision);
       source = arrival && arrival.last > since ? arrival.movedFrom : undefined;
     }
     return false;

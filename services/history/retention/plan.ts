@@ -2,24 +2,24 @@ import { type FilePath, isWithin } from "../../model/path.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { forgetMsOf, lapseOf } from "../manifest/deleted.js";
+import { forgetMsOf, tombstoneExpiryOf } from "../manifest/deleted.js";
 import { mayExpire, treesFreed } from "../manifest/due.js";
-import { needsDeleted } from "../manifest/keeping.js";
-import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
+import type { ListedPack, Manifest, PackTally } from "../manifest/manifest.js";
 import { nextExpiryMsOf, policyOf } from "../manifest/policy.js";
+import { needsDeleted } from "../manifest/snapshot-retention.js";
 import type { Throttle } from "../packs/throttle.js";
-import { HiddenLoans } from "./hidden-loans.js";
-import { LightChanges } from "./light-changes.js";
+import { MinorChanges } from "./minor-changes.js";
 import { expiredWithMove, livesOn, MoveLinks, withAllTimes } from "./move-links.js";
 import {
-  type Expired,
+  type ExpiredChange,
+  lifetimesOf,
   packedPath,
   packedPaths,
   protectionOf,
+  type RevisionRange,
   revisionsIn,
-  type Stretch,
-  tenuresOf,
 } from "./retention.js";
+import { UnreadableDeltas } from "./unreadable-deltas.js";
 
 /** A plan remembers about this many expired changes. It judges the paths of the others again when their pack is rewritten. */
 const REMEMBERED_MAX = 200_000;
@@ -27,22 +27,23 @@ const REMEMBERED_MAX = 200_000;
 const RETRY_MS = 24 * 3_600_000;
 
 /** By the name of a pack. */
-export type Tallies = Map<string, Tally>;
+export type Tallies = Map<string, PackTally>;
 
-export function sumOf(tallies: readonly (Tally | undefined)[]): Tally | undefined {
+export function sumOf(tallies: readonly (PackTally | undefined)[]): PackTally | undefined {
   return tallies.reduce((sum, each) => {
     if (!sum || !each) return sum ?? each;
-    const [changes, sizeBytes] = [sum.changes + each.changes, sum.sizeBytes + each.sizeBytes];
+    const changes = sum.changes + each.changes;
+    const sizeBytes = sum.sizeBytes + each.sizeBytes;
     return { changes, sizeBytes, atMs: Math.max(sum.atMs, each.atMs) };
   }, undefined);
 }
 
-export function addTo(tallies: Tallies, { pack, sizeBytes }: Expired, atMs: number): void {
+export function addTo(tallies: Tallies, { pack, sizeBytes }: ExpiredChange, atMs: number): void {
   tallies.set(pack, sumOf([tallies.get(pack), { changes: 1, sizeBytes, atMs }])!);
 }
 
 interface Verdict {
-  readonly expired: readonly Expired[];
+  readonly expired: readonly ExpiredChange[];
   readonly dueMs: number;
   /** The revisions that the packs have. */
   readonly revisions: number;
@@ -60,10 +61,10 @@ export class RetentionPlan {
   /** Whether a visit has met a deleted path whose time is over. */
   hasMetLapsed = false;
   readonly hasLapsed: (head: HeadEntry) => boolean;
-  private readonly isProtected: (change: Expired) => boolean;
-  private readonly remembered = new Map<FilePath, readonly Expired[]>();
+  private readonly isProtected: (change: ExpiredChange) => boolean;
+  private readonly remembered = new Map<FilePath, readonly ExpiredChange[]>();
   private rememberedCount = 0;
-  private readonly hiddenLoans: HiddenLoans;
+  private readonly unreadableDeltas: UnreadableDeltas;
   private readonly moveLinks: MoveLinks;
 
   constructor(
@@ -74,13 +75,13 @@ export class RetentionPlan {
     readonly throttle: Throttle,
   ) {
     this.isProtected = protectionOf(manifest);
-    this.hiddenLoans = new HiddenLoans(dependencies);
+    this.unreadableDeltas = new UnreadableDeltas(dependencies);
     this.moveLinks = new MoveLinks(dependencies, manifest, throttle);
-    this.hasLapsed = lapseOf(manifest, nowMs);
+    this.hasLapsed = tombstoneExpiryOf(manifest, nowMs);
   }
 
   /** Judges every path of the tree, by its head. A whole volume in hash order is read in that order instead. */
-  async survey(onExpired?: (change: Expired) => void): Promise<void> {
+  async survey(onExpired?: (change: ExpiredChange) => void): Promise<void> {
     const { dependencies, manifest, tree, throttle } = this;
     const count = ({ expired, revisions }: Verdict): void => {
       this.revisionsSeen += revisions;
@@ -96,8 +97,8 @@ export class RetentionPlan {
         count(await this.judge(head, !isCounted && head.revision > 2));
       if (isCounted) this.revisionsSeen = manifest.packs.reduce((sum, { counts }) => sum + counts!.revisions, 0);
     } else
-      for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle))
-        if (isWithin(path, tree)) count(await this.verdictOf(manifest, path, stretches));
+      for await (const { path, ranges } of packedPaths(dependencies, manifest, throttle))
+        if (isWithin(path, tree)) count(await this.verdictOf(manifest, path, ranges));
     this.isSurveyed = true;
   }
 
@@ -105,8 +106,8 @@ export class RetentionPlan {
   async judge(head: HeadEntry, mustCount = false, packs = this.manifest): Promise<Verdict> {
     if (!mustCount && !mayExpire(this.policyOf(head.path), head))
       return { expired: [], dueMs: NEVER_MS, revisions: head.revision };
-    const { stretches, isWhole } = await packedPath(this.dependencies, packs, head.path, head, this.throttle);
-    const verdict = await this.verdictOf(packs, head.path, stretches);
+    const { ranges, isWhole } = await packedPath(this.dependencies, packs, head.path, head, this.throttle);
+    const verdict = await this.verdictOf(packs, head.path, ranges);
     return isWhole ? verdict : { ...verdict, dueMs: Math.min(verdict.dueMs, this.nowMs + RETRY_MS) };
   }
 
@@ -134,20 +135,20 @@ export class RetentionPlan {
   /** Whether a deleted path whose time is over stays for a revision of another path. */
   async isStillNeeded(head: HeadEntry): Promise<boolean> {
     const { dependencies, manifest, throttle } = this;
-    return (await livesOn(dependencies, head)) || (await this.hiddenLoans.mayNeed(manifest, head, throttle));
+    return (await livesOn(dependencies, head)) || (await this.unreadableDeltas.mayNeed(manifest, head, throttle));
   }
 
   /** All packed changes of a deleted path that may be forgotten; undefined for any other path. */
-  async lapsedChangesOf(head: HeadEntry): Promise<Expired[] | undefined> {
+  async lapsedChangesOf(head: HeadEntry): Promise<ExpiredChange[] | undefined> {
     if (!this.hasLapsed(head)) return undefined;
     const { dependencies, manifest, throttle } = this;
-    const { stretches } = await packedPath(dependencies, manifest, head.path, head, throttle);
-    const changes = tenuresOf(manifest, head.path, stretches);
+    const { ranges } = await packedPath(dependencies, manifest, head.path, head, throttle);
+    const changes = lifetimesOf(manifest, head.path, ranges);
     return needsDeleted(manifest, changes) ? undefined : changes;
   }
 
   /** The expired changes of some packs of `now`, which is the plan's manifest or a later one. */
-  async expiredIn(now: Manifest, sources: readonly ListedPack[]): Promise<Expired[]> {
+  async expiredIn(now: Manifest, sources: readonly ListedPack[]): Promise<ExpiredChange[]> {
     const { packs } = this.dependencies.archive;
     const names = new Set(sources.map(({ name }) => name));
     const paths = new Set<FilePath>();
@@ -157,7 +158,7 @@ export class RetentionPlan {
       for (const source of sources)
         for await (const { path } of packs.storedPaths(source, { throttle: this.throttle }))
           if (isWithin(path, this.tree)) paths.add(path);
-    const expired: Expired[] = [];
+    const expired: ExpiredChange[] = [];
     // In order, so that each leaf and each block is read once.
     for (const path of remembersAll ? paths : [...paths].sort())
       for (const change of this.remembered.get(path) ?? (await this.expiredAt(now, path)))
@@ -178,7 +179,7 @@ export class RetentionPlan {
   }
 
   /** What has expired in a pack: exactly after a survey, and otherwise by the manifest's estimate. */
-  tallyOf({ name, expired }: ListedPack): Tally | undefined {
+  tallyOf({ name, expired }: ListedPack): PackTally | undefined {
     if (this.isSurveyed) return this.tallies.get(name);
     return expired && expired.atMs <= this.nowMs ? expired : undefined;
   }
@@ -188,12 +189,12 @@ export class RetentionPlan {
     return this.tree === "" && (expired?.atMs ?? 0) <= this.nowMs && treesFreed(this.manifest, now).length === 0;
   }
 
-  private async expiredAt(now: Manifest, path: FilePath): Promise<readonly Expired[]> {
+  private async expiredAt(now: Manifest, path: FilePath): Promise<readonly ExpiredChange[]> {
     const { dependencies, throttle } = this;
     const head = now.heads && (await dependencies.archive.tables.find(now, path));
     if (head) return (await this.judge(head, false, now)).expired;
-    const { stretches } = await packedPath(dependencies, now, path, undefined, throttle);
-    return (await this.verdictOf(now, path, stretches)).expired;
+    const { ranges } = await packedPath(dependencies, now, path, undefined, throttle);
+    return (await this.verdictOf(now, path, ranges)).expired;
   }
 
   /** A journal of format 1 may need the content of any packed revision. */
@@ -201,24 +202,24 @@ export class RetentionPlan {
     return this.manifest.sharing.length > 0 ? undefined : policyOf(this.manifest.policies, path);
   }
 
-  private async verdictOf(packs: Manifest, path: FilePath, stretches: readonly Stretch[]): Promise<Verdict> {
-    const revisions = revisionsIn(stretches.filter(({ pack }) => pack));
+  private async verdictOf(packs: Manifest, path: FilePath, ranges: readonly RevisionRange[]): Promise<Verdict> {
+    const revisions = revisionsIn(ranges.filter(({ pack }) => pack));
     const policy = this.policyOf(path);
     if (!policy) return { expired: [], dueMs: NEVER_MS, revisions };
-    const tenures = tenuresOf(this.manifest, path, stretches);
-    const times = withAllTimes(tenures, stretches);
-    const light = new LightChanges(policy, times, stretches, this.nowMs);
+    const lifetimes = lifetimesOf(this.manifest, path, ranges);
+    const times = withAllTimes(lifetimes, ranges);
+    const light = new MinorChanges(policy, times, ranges, this.nowMs);
     const unprotected = light
-      .among(expiredWithMove(policy, tenures, stretches, this.nowMs))
+      .among(expiredWithMove(policy, lifetimes, ranges, this.nowMs))
       .filter((change) => !this.isProtected(change));
-    const lenders = await this.hiddenLoans.lendersAmong(packs, unprotected);
-    const links = await this.moveLinks.pinnedAmong(packs, unprotected, stretches);
-    const expired = unprotected.filter((change) => !lenders.has(change) && !links.has(change));
+    const deltaBases = await this.unreadableDeltas.basesAmong(packs, unprotected);
+    const links = await this.moveLinks.pinnedAmong(packs, unprotected, ranges);
+    const expired = unprotected.filter((change) => !deltaBases.has(change) && !links.has(change));
     if (expired.length > 0 && this.rememberedCount < REMEMBERED_MAX) {
       this.remembered.set(path, expired);
       this.rememberedCount += expired.length;
     }
-    const retryMs = lenders.size + links.size > 0 ? this.nowMs + RETRY_MS : NEVER_MS;
+    const retryMs = deltaBases.size + links.size > 0 ? this.nowMs + RETRY_MS : NEVER_MS;
     const expiryMs = nextExpiryMsOf(policy, times, this.nowMs);
     return { expired, dueMs: Math.min(retryMs, expiryMs, light.nextExpiryMs), revisions };
   }

@@ -1,11 +1,11 @@
 import { byText } from "../../model/event-loop.js";
-import type { Expired } from "./retention.js";
+import type { ExpiredChange } from "./retention.js";
 
 /** More runs than any answer has room for. */
 const RUNS_MAX = 100_000;
 
 /** Consecutive revisions of a path. */
-export type RemovedRun = Pick<Expired, "path" | "first" | "last" | "sizeBytes"> & { readonly forgotten?: true };
+export type RemovedRun = Pick<ExpiredChange, "path" | "first" | "last" | "sizeBytes"> & { readonly forgotten?: true };
 
 /** Counts all that retention removes, and lists the first of it by path and revision. */
 export class Removals {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { lendsAtAnySize } from "../../model/loan.js";
+import { isBaseAtAnySize } from "../../model/delta.js";
 import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
@@ -7,17 +7,17 @@ import { hasColdPaths } from "../../old-formats/capabilities.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { isInSnapshot, type Reign } from "../manifest/keeping.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import type { Lifetime } from "../manifest/policy.js";
+import { type GenerationRange, isInSnapshot } from "../manifest/snapshot-retention.js";
 import { fromPack, isPackDamage } from "../packs/failures.js";
 import type { CoveredRange, PackedPath } from "../packs/pack.js";
-import { joined } from "../packs/packed-change.js";
+import { joinRanges } from "../packs/packed-change.js";
 import type { Throttle } from "../packs/throttle.js";
-import { OvertakenError, rangeOf, sizeOf } from "../writers/new-pack.js";
+import { OvertakenError, recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
 
 /** A packed change, or a range of removed ones. */
-export interface Stretch
+export interface RevisionRange
   extends Pick<CoveredRange, "first" | "last" | "firstTimeMs">,
     Pick<PathChange, "movedFrom" | "movedTo"> {
   /** The pack that has the change; undefined for removed ones. */
@@ -31,12 +31,12 @@ export interface Stretch
   readonly foundMs?: number | undefined;
   /** It is unsteady or minor, and must displace no other change. */
   readonly isLight?: boolean;
-  /** See `lendsAtAnySize`. */
-  readonly mayLend?: boolean;
+  /** See `isBaseAtAnySize`. */
+  readonly mayBeDeltaBase?: boolean;
 }
 
 /** A change that retention does not keep. */
-export interface Expired extends Lifetime, Reign, Pick<Stretch, "mayLend"> {
+export interface ExpiredChange extends Lifetime, GenerationRange, Pick<RevisionRange, "mayBeDeltaBase"> {
   readonly path: FilePath;
   readonly pack: string;
   /** In a captured tree: when the change that another program made next was found. Points until then still have this one. */
@@ -47,7 +47,7 @@ export const foundMsOf = ({ changes: [change], timeMs }: OperationRecord): numbe
   change?.captured || change?.external ? timeMs : undefined;
 
 /** Tells whether a pin, a hold or a snapshot of `manifest` keeps a change. */
-export function protectionOf(manifest: Manifest): (change: Expired) => boolean {
+export function protectionOf(manifest: Manifest): (change: ExpiredChange) => boolean {
   const pinned = new Set(manifest.pins.map(({ path, revision }) => `${revision} ${path}`));
   return (change) => {
     const { path, first, last } = change;
@@ -65,7 +65,7 @@ export function protectionOf(manifest: Manifest): (change: Expired) => boolean {
 export function assertStillExpired(
   now: Manifest,
   policies: Manifest["policies"] | undefined,
-  expired: readonly Expired[],
+  expired: readonly ExpiredChange[],
 ): void {
   if (expired.length === 0) return;
   if (JSON.stringify(now.policies) !== JSON.stringify(policies) || expired.some(protectionOf(now)))
@@ -80,26 +80,26 @@ export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[])
  * finds an unbroken chain from any record of a journal to the head (H11). Below a closed cut, a missing revision is lost
  * and will never be packed, so retention goes on above it (I18).
  */
-export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonly Stretch[]): Expired[] {
+export function lifetimesOf(manifest: Manifest, path: FilePath, ranges: readonly RevisionRange[]): ExpiredChange[] {
   // By then the upgrade has packed all that came before closed cuts.
   const isAllClosed = hasColdPaths(manifest);
   let packedLast = 0;
-  for (const { first, last, isClosed } of stretches.toSorted((left, right) => left.first - right.first)) {
+  for (const { first, last, isClosed } of ranges.toSorted((left, right) => left.first - right.first)) {
     if (first > packedLast + 1 && !isClosed && !isAllClosed) break;
     packedLast = last;
   }
-  const tenures: Expired[] = [];
+  const lifetimes: ExpiredChange[] = [];
   let untilMs = LAST_MS;
   let untilGeneration = Number.POSITIVE_INFINITY;
   let untilFoundMs: number | undefined;
   const isCaptured = manifest.captures?.some((tree) => isWithin(path, tree.path));
-  for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs, mayLend } of stretches.toSorted(
+  for (const { first, last, firstTimeMs, pack, sizeBytes, generation, foundMs, mayBeDeltaBase } of ranges.toSorted(
     (left, right) => right.first - left.first,
   )) {
     if (last > packedLast) continue;
     // Where dates contradict the order of revisions, the later date counts: a wrong clock must not age a revision.
     if (pack)
-      tenures.push({
+      lifetimes.push({
         path,
         pack,
         first,
@@ -109,14 +109,14 @@ export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonl
         untilMs: Math.max(untilMs, firstTimeMs),
         generation,
         untilGeneration,
-        ...(mayLend && { mayLend }),
+        ...(mayBeDeltaBase && { mayBeDeltaBase }),
         ...(isCaptured && untilFoundMs && { untilFoundMs }),
       });
     untilFoundMs = foundMs;
     untilGeneration = generation;
     if (firstTimeMs >= FIRST_MS) untilMs = firstTimeMs;
   }
-  return tenures;
+  return lifetimes;
 }
 
 const LAST_MS = Date.UTC(9999, 0);
@@ -135,21 +135,21 @@ export async function* packedPaths(dependencies: HistoryDependencies, manifest: 
     let least: PathOfPack | undefined;
     for (const { at } of readers) if (at && (!least || at.hash < least.hash)) least = at;
     if (!least) return;
-    const found: Stretch[][] = [];
+    const found: RevisionRange[][] = [];
     for (const reader of readers) {
       if (reader.at?.hash !== least.hash) continue;
-      found.push(reader.at.stretches);
+      found.push(reader.at.ranges);
       reader.at = (await reader.paths.next()).value;
       assert(readers.length === 1 || !reader.at || reader.at.hash > least.hash, "joined packs are in hash order");
     }
-    yield { path: least.path, stretches: found.flat() };
+    yield { path: least.path, ranges: found.flat() };
   }
 }
 
 interface PathOfPack {
   readonly path: FilePath;
   readonly hash: string;
-  readonly stretches: Stretch[];
+  readonly ranges: RevisionRange[];
 }
 
 async function* pathsOf(
@@ -163,7 +163,7 @@ async function* pathsOf(
   };
   try {
     for await (const held of dependencies.archive.packs.paths(pack, { throttle, onDamage }))
-      yield { path: held.path, hash: pathHash(held.path), stretches: stretchesOf(held, pack) };
+      yield { path: held.path, hash: pathHash(held.path), ranges: revisionRangesOf(held, pack) };
     if (damage) throw damage;
   } catch (error) {
     await passOver(dependencies, pack, error);
@@ -180,8 +180,8 @@ export async function packedPath(
   path: FilePath,
   head: PackedHead | undefined,
   throttle: Throttle,
-): Promise<{ stretches: Stretch[]; holders: ListedPack[]; isWhole: boolean }> {
-  const found: Stretch[][] = [];
+): Promise<{ ranges: RevisionRange[]; holders: ListedPack[]; isWhole: boolean }> {
+  const found: RevisionRange[][] = [];
   const ranges: CoveredRange[] = [];
   const asked = new Set<ListedPack>();
   const holders: ListedPack[] = [];
@@ -198,25 +198,25 @@ export async function packedPath(
       });
       await throttle.spend(CHANGE_BYTES * (held?.changes.length ?? 0));
       if (!held) continue;
-      found.push(stretchesOf(held, pack));
+      found.push(revisionRangesOf(held, pack));
       holders.push(pack);
       for (const range of held.ranges) ranges.push(range);
     }
-    const newest = joined(ranges, () => true).at(-1);
+    const newest = joinRanges(ranges, () => true).at(-1);
     if (newest?.first === 1 && newest.last === head?.revision) break;
     operation = newest?.baseOperation;
   }
-  return { stretches: found.flat(), holders, isWhole };
+  return { ranges: found.flat(), holders, isWhole };
 }
 
 /** About what a packed change takes, for the throttle. */
 const CHANGE_BYTES = 150;
 
-const stretchesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): Stretch[] => [
+const revisionRangesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): RevisionRange[] => [
   ...changes.map(({ record, generation }) => ({
-    ...rangeOf(record),
+    ...revisionRangeOf(record),
     pack: name,
-    sizeBytes: sizeOf(record),
+    sizeBytes: recordSizeOf(record),
     isClosed: Boolean(generation),
     foundMs: foundMsOf(record),
     movedFrom: record.changes[0]?.movedFrom,
@@ -224,7 +224,7 @@ const stretchesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): Str
     isLight: record.changes.some(
       ({ content, captured, external }) => !external && (content?.isUnsteady || captured?.isMinor),
     ),
-    mayLend: record.changes.some(({ content }) => lendsAtAnySize(content)),
+    mayBeDeltaBase: record.changes.some(({ content }) => isBaseAtAnySize(content)),
     generation: generation ?? 0,
   })),
   ...ranges

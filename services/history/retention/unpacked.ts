@@ -4,15 +4,15 @@ import { allows } from "../../old-formats/capabilities.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { policyOf } from "../manifest/policy.js";
 import { changeIn } from "../packs/packed-change.js";
-import { rangeOf, sizeOf } from "../writers/new-pack.js";
+import { recordSizeOf, revisionRangeOf } from "../writers/new-pack.js";
 import { expiredWithMove } from "./move-links.js";
-import { type Expired, foundMsOf, protectionOf, tenuresOf } from "./retention.js";
+import { type ExpiredChange, foundMsOf, lifetimesOf, protectionOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };
 
-function isBorrowing(change: Change): boolean {
+function hasDelta(change: Change): boolean {
   const body = changeIn(change).content?.body;
-  return body !== undefined && !("inline" in body) && body.loan !== undefined;
+  return body !== undefined && !("inline" in body) && body.delta !== undefined;
 }
 
 /**
@@ -23,27 +23,27 @@ export function expiredUnpacked<Each extends Change>(
   manifest: Manifest,
   paths: ReadonlyMap<FilePath, readonly Each[]>,
   { tree, nowMs }: { readonly tree: string; readonly nowMs: number },
-): Map<Each, Expired> {
-  const found = new Map<Each, Expired>();
+): Map<Each, ExpiredChange> {
+  const found = new Map<Each, ExpiredChange>();
   if (!allows(manifest, "closedCuts") || manifest.sharing.length > 0) return found;
   // Only a rewrite hands the bytes of a lender over, and a move borrows from another path.
-  if ([...paths.values()].some((changes) => changes.some(isBorrowing))) return found;
+  if ([...paths.values()].some((changes) => changes.some(hasDelta))) return found;
   const isProtected = protectionOf(manifest);
   for (const [path, changes] of paths) {
     const policy = isWithin(path, tree) && policyOf(manifest.policies, path);
     if (!policy) continue;
     const byRevision = new Map(changes.map((each) => [changeIn(each).revision, each]));
-    const stretches = changes.map(({ record }) => ({
-      ...rangeOf(record),
+    const ranges = changes.map(({ record }) => ({
+      ...revisionRangeOf(record),
       pack: "journal",
-      sizeBytes: sizeOf(record),
+      sizeBytes: recordSizeOf(record),
       isClosed: true,
       foundMs: foundMsOf(record),
       // No snapshot has them yet, and a later one names only the newest.
       generation: manifest.generation + 1,
     }));
     // Only a plan can tell whether a move still leads to something that is kept.
-    for (const expired of expiredWithMove(policy, tenuresOf(manifest, path, stretches), stretches, nowMs))
+    for (const expired of expiredWithMove(policy, lifetimesOf(manifest, path, ranges), ranges, nowMs))
       if (!isProtected(expired) && !changeIn(byRevision.get(expired.last) as Each).movedFrom)
         found.set(byRevision.get(expired.last) as Each, expired);
   }

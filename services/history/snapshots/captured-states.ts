@@ -1,6 +1,11 @@
 /** Adds to what the manifest knows of complete captures, and keeps that small (docs/internals/captured-states.md). */
 import type { CapturedState, CapturedTree, Lacking } from "../../model/captured-state.js";
-import { LONG_LISTS_BYTES_MAX, longListBytesOf, storedBytesOf, withoutLongLists } from "../../model/long-excludes.js";
+import {
+  bytesWithoutLongLists,
+  LONG_LISTS_BYTES_MAX,
+  longListBytesOf,
+  withoutLongLists,
+} from "../../model/long-excludes.js";
 import { isWithin } from "../../model/path.js";
 import { isCaptured, type Snapshot } from "../../model/snapshot.js";
 import { globsOf } from "../../read/query/snapshot-scope.js";
@@ -52,15 +57,15 @@ function bounded(others: readonly CapturedTree[], newest: CapturedTree): Capture
     const least = trees.findIndex((each) => longListBytesOf([each]) > 0);
     trees.splice(least, 1);
   }
-  for (let bytes = storedBytesOf(trees); bytes > BYTES_MAX; ) {
+  for (let bytes = bytesWithoutLongLists(trees); bytes > BYTES_MAX; ) {
     const longest = trees.reduce((most, each) => (each.states.length > most.states.length ? each : most));
     if (longest.states.length === 1) {
-      bytes -= storedBytesOf(trees.shift() as CapturedTree);
+      bytes -= bytesWithoutLongLists(trees.shift() as CapturedTree);
       continue;
     }
     const merged = shorter(longest);
     trees[trees.indexOf(longest)] = merged;
-    bytes += storedBytesOf(merged) - storedBytesOf(longest);
+    bytes += bytesWithoutLongLists(merged) - bytesWithoutLongLists(longest);
   }
   return trees;
 }
@@ -70,16 +75,17 @@ function shorter(tree: CapturedTree): CapturedTree {
   const { states } = tree;
   const alike = states.slice(0, -RECENT).findIndex((each, at) => lacksSame(each, states[at + 1]!));
   const at = Math.max(0, alike);
-  const [{ beginMs, timeMs, endMs, ...older }, newer] = [states[at]!, states[at + 1]!];
+  const { beginMs, timeMs, endMs, ...older } = states[at]!;
+  const newer = states[at + 1]!;
   const lacking = {
-    uncaptured: joined(older.uncaptured, newer.uncaptured),
+    uncaptured: mergeUncaptured(older.uncaptured, newer.uncaptured),
     leftOut: Math.max(older.leftOut, newer.leftOut),
   };
   const merged = { ...lacking, beginMs, timeMs, endMs, lastMs: Math.max(older.lastMs, newer.lastMs) };
   return { ...tree, states: states.toSpliced(at, 2, merged) };
 }
 
-export function joined(...lists: readonly (readonly string[])[]): string[] {
+export function mergeUncaptured(...lists: readonly (readonly string[])[]): string[] {
   const uncaptured = new Uncaptured();
   for (const path of lists.flat()) uncaptured.add(path);
   return uncaptured.paths;
@@ -91,7 +97,7 @@ export async function withUncaptured(trees: readonly CapturedTree[], path: strin
   for (const tree of trees.filter((each) => !isWithin(each.path, path))) {
     const states = tree.states.map((state) => ({
       ...state,
-      uncaptured: joined(state.uncaptured, [path]),
+      uncaptured: mergeUncaptured(state.uncaptured, [path]),
       leftOut: Math.max(1, state.leftOut),
     }));
     marked.push((await globsOf(tree).selects(path)) ? { ...tree, states } : tree);
@@ -112,7 +118,11 @@ export async function lackingAlso<T extends Pick<Snapshot, "path" | "exclude"> &
     if (isCaptured(snapshot, path) && (await globs.selects(path))) more.push(path);
   }
   if (more.length === 0) return snapshot;
-  return { ...snapshot, uncaptured: joined(snapshot.uncaptured, more), leftOut: Math.max(1, snapshot.leftOut) };
+  return {
+    ...snapshot,
+    uncaptured: mergeUncaptured(snapshot.uncaptured, more),
+    leftOut: Math.max(1, snapshot.leftOut),
+  };
 }
 
 /** The newest state of `path` or of a tree above it. */

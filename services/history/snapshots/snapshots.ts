@@ -1,22 +1,22 @@
 import { CallerQueues } from "../../access/caller-queues.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { SnapshotExistsError, SnapshotKeptError } from "../../errors/index.js";
-import { storedBytesOf } from "../../model/long-excludes.js";
+import { bytesWithoutLongLists } from "../../model/long-excludes.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { allows } from "../../old-formats/capabilities.js";
 import { beatMs } from "../../storage/journal/members.js";
 import type { Barrier } from "../coordination/barrier.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { withoutExpired } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { withoutExpired } from "../manifest/snapshot-retention.js";
 import { lackingAlso, newestState } from "./captured-states.js";
-import { type InstantSteps, Instants } from "./instants.js";
+import { ConsistentCuts, type CutSteps } from "./consistent-cuts.js";
 
 const COUNT = new Shares("snapshots", {});
 const BYTES = new Shares("snapshotBytes", {});
 
 /** What a caller asks for. */
-export type SnapshotWish = Pick<Snapshot, "name" | "path" | "exclude" | "identity" | "requestId" | "hasCapture"> & {
+export type SnapshotSpec = Pick<Snapshot, "name" | "path" | "exclude" | "identity" | "requestId" | "hasCapture"> & {
   readonly lifetimeMs: number | undefined;
 };
 
@@ -26,48 +26,48 @@ type OwnSnapshot = Omit<Snapshot, "id" | "generation" | "timeMs" | "identity" | 
 type Change = (all: readonly Snapshot[]) => readonly Snapshot[];
 
 /** The steps of the history that a snapshot needs. */
-interface Upkeep {
+interface MaintenanceSteps {
   upgrade(signal: AbortSignal | undefined): Promise<void>;
   compact(signal: AbortSignal | undefined): Promise<void>;
 }
 
 /** Adds snapshots to the manifest, and removes them. */
 export class Snapshots {
-  readonly instants: Instants;
+  readonly cuts: ConsistentCuts;
   /** A volume has one instant at a time, so callers take turns. */
   private readonly turns = new CallerQueues(1);
 
   constructor(
     private readonly dependencies: HistoryDependencies,
     barrier: Barrier,
-    private readonly upkeep: Upkeep,
+    private readonly maintenance: MaintenanceSteps,
   ) {
-    this.instants = new Instants(dependencies, barrier);
+    this.cuts = new ConsistentCuts(dependencies, barrier);
   }
 
-  /** The snapshot that an earlier call has made for `wish`, which is durable. Throws if no new one can be made. */
-  async earlier(wish: SnapshotWish, permit: Permit): Promise<Snapshot | undefined> {
+  /** The snapshot that an earlier call has made for `spec`, which is durable. Throws if no new one can be made. */
+  async earlier(spec: SnapshotSpec, permit: Permit): Promise<Snapshot | undefined> {
     const { archive, time } = this.dependencies;
     const manifest = withoutExpired((await archive.manifests.current()).manifest, time.nowMs);
-    const found = earlierIn(manifest, wish);
+    const found = earlierIn(manifest, spec);
     if (found) await archive.manifests.durable();
-    else checkRoom(manifest, wish, permit);
+    else checkQuota(manifest, spec, permit);
     return found;
   }
 
   /** Names the state of an instant during this call. `left` is what the capture before it has left out. */
   async create(
-    wish: SnapshotWish,
+    spec: SnapshotSpec,
     permit: Permit,
     left: Pick<Snapshot, "uncaptured" | "leftOut" | "unsteady">,
-    { signal }: Pick<InstantSteps, "signal"> = {},
+    { signal }: Pick<CutSteps, "signal"> = {},
   ): Promise<Snapshot> {
-    const { lifetimeMs, ...asked } = wish;
+    const { lifetimeMs, ...asked } = spec;
     const add = () =>
-      this.add(wish.name, signal, (manifest, instant) => {
-        if (earlierIn(manifest, wish)) return manifest;
+      this.add(spec.name, signal, (manifest, instant) => {
+        if (earlierIn(manifest, spec)) return manifest;
         const made = { ...asked, ...left, ...instant, expireMs: lifetimeMs && instant.timeMs + lifetimeMs };
-        checkRoom(manifest, made, permit);
+        checkQuota(manifest, made, permit);
         return withSnapshots(manifest, (all) => [...all, made]);
       });
     return await this.turns.run(permit, signal, add);
@@ -93,7 +93,7 @@ export class Snapshots {
     added: (manifest: Manifest, instant: Pick<Snapshot, "id" | "generation" | "timeMs" | "hasAllNames">) => Manifest,
   ): Promise<Snapshot> {
     const { volume, incarnation, time } = this.dependencies;
-    await this.upkeep.upgrade(signal);
+    await this.maintenance.upgrade(signal);
     // Expiry goes by the earlier of these clocks. So one that is behind must not date the snapshot.
     const volumeMs = await beatMs(volume, incarnation.id);
     let made: Snapshot | undefined;
@@ -107,7 +107,7 @@ export class Snapshots {
       made = state ? await lackingAlso(found, state.uncaptured) : found;
       return withSnapshots(next, (all) => all.map((each) => (each === found ? (made as Snapshot) : each)));
     };
-    await this.instants.take({ compact: () => this.upkeep.compact(signal), use, signal });
+    await this.cuts.take({ compact: () => this.maintenance.compact(signal), use, signal });
     return made as Snapshot;
   }
 
@@ -137,24 +137,24 @@ function withSnapshots(manifest: Manifest, change: Change): Manifest {
 }
 
 /** Throws if another request has taken the name. */
-function earlierIn({ snapshots = [] }: Manifest, wish: SnapshotWish): Snapshot | undefined {
-  const found = snapshots.find(({ name }) => name === wish.name);
+function earlierIn({ snapshots = [] }: Manifest, spec: SnapshotSpec): Snapshot | undefined {
+  const found = snapshots.find(({ name }) => name === spec.name);
   if (!found) return undefined;
   const lifetimeMs = found.expireMs && found.expireMs - found.timeMs;
-  const essenceOf = (each: SnapshotWish): string =>
+  const canonicalFormOf = (each: SnapshotSpec): string =>
     JSON.stringify([each.requestId, each.identity, each.path, each.exclude, each.hasCapture, each.lifetimeMs]);
-  if (essenceOf({ ...found, lifetimeMs }) !== essenceOf(wish)) throw new SnapshotExistsError(wish);
+  if (canonicalFormOf({ ...found, lifetimeMs }) !== canonicalFormOf(spec)) throw new SnapshotExistsError(spec);
   return found;
 }
 
 /** Each snapshot names its maker, so every replica counts the same shares. */
-function checkRoom({ snapshots: all = [] }: Manifest, added: object, permit: Permit): void {
+function checkQuota({ snapshots: all = [] }: Manifest, added: object, permit: Permit): void {
   const snapshots = all.filter(({ role }) => !role);
   const own = snapshots.filter(({ identity }) => identity === permit.identity);
   COUNT.admit(permit, { total: snapshots.length, own: own.length });
   BYTES.admit(
     permit,
-    { total: storedBytesOf(snapshots), own: own.length && storedBytesOf(own) },
-    storedBytesOf(added) + 1,
+    { total: bytesWithoutLongLists(snapshots), own: own.length && bytesWithoutLongLists(own) },
+    bytesWithoutLongLists(added) + 1,
   );
 }

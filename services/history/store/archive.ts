@@ -1,8 +1,8 @@
 import { BackupVersionError } from "../../errors/index.js";
 import { Cache } from "../../memory/cache.js";
 import { type Content, sameBytes } from "../../model/content.js";
+import type { RevisionId } from "../../model/delta.js";
 import { Emitter } from "../../model/emitter.js";
-import type { RevisionId } from "../../model/loan.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -13,17 +13,17 @@ import {
   type HeadEntry,
   type Packed,
   type PackedReceipt,
-  type Period,
+  type RevisionPeriod,
 } from "../../storage/journal/packed.js";
 import type { Checkpoint } from "../../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage/objects/store.js";
 import { HeadTables } from "../heads/head-tables.js";
-import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifest/manifest.js";
+import { type ListedPack, type Manifest, newestPackFirst, packsOf } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
 import { DigestCheck } from "../packs/digest-check.js";
 import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
-import { isBorrowed, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
-import { changeIn, heldIn, joined, piecesSeenOf, recordOf } from "../packs/packed-change.js";
+import { isDelta, isSamePack, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
+import { changeIn, heldIn, joinRanges, piecesSeenOf, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import type { StoredPath } from "../packs/stored-path.js";
 import { isScattered, Layouts } from "./layouts.js";
@@ -59,7 +59,7 @@ export class Archive implements Packed, PackedContents {
     return allows(this.known, capability);
   }
 
-  get isInstantAhead(): boolean {
+  get isCutPending(): boolean {
     const { instant } = this.known;
     return instant !== undefined && instant.struck === undefined;
   }
@@ -86,7 +86,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
-    return this.steadily(async (manifest) => {
+    return this.withManifestRetry(async (manifest) => {
       if (!path) return await this.receipt(manifest, operation);
       const wanted = revision ? { revision } : { operation };
       const found = await this.changeIn(manifest, operation, path, wanted);
@@ -96,7 +96,7 @@ export class Archive implements Packed, PackedContents {
 
   /** The change that made a revision, with the place of its bytes. Undefined if it is lost. */
   changeAt({ operation, path, revision }: RevisionId) {
-    return this.steadily(async (manifest) => {
+    return this.withManifestRetry(async (manifest) => {
       const found = await this.changeIn(manifest, operation, path, { revision });
       const record = found?.record.operation === operation && recordOf(found);
       return record
@@ -134,7 +134,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined> {
-    return this.steadily(async ({ packs }) => {
+    return this.withManifestRetry(async ({ packs }) => {
       const likely = this.packs.hints.likeliest(packs, path);
       const found = await firstOf(likely, (pack) => this.packs.find(pack, path, { revision }));
       return found && recordOf(found);
@@ -142,13 +142,13 @@ export class Archive implements Packed, PackedContents {
   }
 
   headOf(path: FilePath): Promise<HeadEntry | undefined> {
-    return this.steadily((manifest) => this.tables.find(manifest, path));
+    return this.withManifestRetry((manifest) => this.tables.find(manifest, path));
   }
 
   async revisionAt(path: FilePath, generation: number): Promise<number> {
     if (this.generation < generation) await this.refresh();
     for (;;) {
-      const { manifest, revision, hasMetDamage } = await this.steadily(async (manifest) => {
+      const { manifest, revision, hasMetDamage } = await this.withManifestRetry(async (manifest) => {
         const head = await this.tables.find(manifest, path);
         if (!head || manifest.generation <= generation) return { manifest, revision: head?.revision ?? 0 };
         const search = new RevisionAt(this.packs, manifest, path, generation);
@@ -188,8 +188,8 @@ export class Archive implements Packed, PackedContents {
   }
 
   /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */
-  async gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]> {
-    if (!look) await this.refresh();
+  async gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]> {
+    if (!freshness) await this.refresh();
     for (;;) {
       const { generation, packs } = this.known;
       const withGaps = packs.filter(({ hasGaps }) => hasGaps);
@@ -207,15 +207,15 @@ export class Archive implements Packed, PackedContents {
           isWhole = false;
         }
       }
-      const gaps = joined(found, () => true);
+      const gaps = joinRanges(found, () => true);
       if (isWhole) this.gaps.set(key, gaps);
       if (isWhole || (await this.refresh()) === generation) return gaps;
     }
   }
 
-  async periodsOf(path: FilePath): Promise<Period[]> {
+  async periodsOf(path: FilePath): Promise<RevisionPeriod[]> {
     // They only shorten a walk, so a pack that does not read counts as one without any.
-    const found: Period[] = [];
+    const found: RevisionPeriod[] = [];
     for (const pack of this.packs.hints.candidates(this.known.packs, path))
       found.push(...(await this.packs.periods(pack, path).catch(() => [])));
     return found.sort((left, right) => right.last - left.last);
@@ -252,7 +252,7 @@ export class Archive implements Packed, PackedContents {
     const { packs } = this;
     return this.throughAll(async function* (pack, scan) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
-    }, newestFirst);
+    }, newestPackFirst);
   }
 
   requests(timeMs: number): AsyncGenerator<OperationRecord> {
@@ -266,13 +266,13 @@ export class Archive implements Packed, PackedContents {
 
   async holds(content: Content): Promise<boolean> {
     await this.refresh();
-    return (await this.steadily((manifest) => this.piecesOf(manifest, content))) !== undefined;
+    return (await this.withManifestRetry((manifest) => this.piecesOf(manifest, content))) !== undefined;
   }
 
   isScattered(content: Content): Promise<boolean> {
-    return this.steadily(async (manifest) => {
+    return this.withManifestRetry(async (manifest) => {
       const body = await this.bodyOf(manifest, content);
-      return isBorrowed(body) && isScattered(await new Layouts(this.packs, manifest).of(body), content.sizeBytes);
+      return isDelta(body) && isScattered(await new Layouts(this.packs, manifest).of(body), content.sizeBytes);
     });
   }
 
@@ -300,15 +300,15 @@ export class Archive implements Packed, PackedContents {
   }
 
   private async whyMissing(content: Content): Promise<Error> {
-    const place = await this.placeOf(this.known, content);
-    if (place && gapAt(await this.gapsOf(place.path), place.revision))
-      return new BackupVersionError({ path: place.path, revision: place.revision });
+    const location = await this.locationOf(this.known, content);
+    if (location && gapAt(await this.gapsOf(location.path), location.revision))
+      return new BackupVersionError({ path: location.path, revision: location.revision });
     const object = "object" in content.body && !content.body.packed && content.body.object;
     return new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
   }
 
   /** Which change a content belongs to. The name of an object says which change of which operation that is. */
-  private async placeOf(manifest: Manifest, { body }: Content) {
+  private async locationOf(manifest: Manifest, { body }: Content) {
     if (!("object" in body)) return undefined;
     const owner = ownerOf(body.object);
     if (!owner) return undefined;
@@ -318,15 +318,15 @@ export class Archive implements Packed, PackedContents {
 
   private async piecesOf(manifest: Manifest, content: Content): Promise<readonly Piece[] | undefined> {
     const body = await this.bodyOf(manifest, content);
-    const pieces = isBorrowed(body) ? await new Layouts(this.packs, manifest).piecesOf(body) : body;
+    const pieces = isDelta(body) ? await new Layouts(this.packs, manifest).piecesOf(body) : body;
     return pieces === "lost" ? undefined : pieces;
   }
 
   /** "lost" also for a content that no pack has. */
   private async bodyOf(manifest: Manifest, content: Content): Promise<PackedBody> {
-    const place = await this.placeOf(manifest, content);
-    if (!place) return "lost";
-    const { operation, path, revision } = place;
+    const location = await this.locationOf(manifest, content);
+    if (!location) return "lost";
+    const { operation, path, revision } = location;
     const found = await this.changeIn(manifest, operation, path, { revision });
     const kept = found ? heldIn(found).filter(({ body }) => body !== "lost") : [];
     return kept.findLast((each) => sameBytes(each.content.sha256, content.sha256))?.body ?? "lost";
@@ -344,7 +344,7 @@ export class Archive implements Packed, PackedContents {
   }
 
   /** Calls `read` again as long as it fails while the packs change. */
-  async steadily<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
+  async withManifestRetry<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
     for (;;) {
       const manifest = this.known;
       try {

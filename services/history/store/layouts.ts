@@ -1,15 +1,15 @@
 import { LRUCache } from "lru-cache";
 import { Cache } from "../../memory/cache.js";
 import type { Content } from "../../model/content.js";
-import { composeAll, isLent, keyOf, type RevisionId, type Run } from "../../model/loan.js";
+import { composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import { firstOf, isPackDamage } from "../packs/failures.js";
-import { isBorrowed, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
+import { isDelta, type PackedBody, type PackRef, type Piece } from "../packs/pack.js";
 import { heldIn } from "../packs/packed-change.js";
 import type { Packs } from "../packs/packs.js";
 
 /** A block of contents, or a loose object; or, without a pack, a lender whose bytes are not there. */
-export interface Place extends Pick<Piece, "object" | "lender"> {
+export interface ByteSource extends Pick<Piece, "object" | "deltaBase"> {
   /** The same for the same block or lender. */
   readonly key: string;
   readonly pack: PackRef | undefined;
@@ -17,13 +17,13 @@ export interface Place extends Pick<Piece, "object" | "lender"> {
 }
 
 /** Where all bytes of a packed revision lie. */
-export interface Layout {
+export interface RevisionLayout {
   /** None of them is lent. */
-  readonly runs: readonly Run<Place>[];
+  readonly runs: readonly Run<ByteSource>[];
   /** Its lender, that one's lender, and so on. */
-  readonly lenders: readonly RevisionId[];
+  readonly deltaBases: readonly RevisionId[];
   /** The runs of its own body, then those of each lender's. */
-  readonly steps: readonly (readonly Run<Place>[])[];
+  readonly steps: readonly (readonly Run<ByteSource>[])[];
   /** Why the last lender could not be looked up, if that was damage. */
   readonly damage: Error | undefined;
 }
@@ -35,8 +35,8 @@ export interface PackedRevision {
 }
 
 interface Step {
-  readonly lender: RevisionId | undefined;
-  readonly runs: readonly Run<Place>[];
+  readonly deltaBase: RevisionId | undefined;
+  readonly runs: readonly Run<ByteSource>[];
   readonly damage?: Error;
 }
 
@@ -60,33 +60,33 @@ export class Layouts {
   }
 
   /** A body that may lie in an object needs its `content`. */
-  async of(body: Exclude<PackedBody, "lost">, content?: Content): Promise<Layout> {
+  async of(body: Exclude<PackedBody, "lost">, content?: Content): Promise<RevisionLayout> {
     return await this.from(stepOf(body, content));
   }
 
-  async at(id: RevisionId): Promise<Layout> {
+  async at(id: RevisionId): Promise<RevisionLayout> {
     return await this.from(await this.stepAt(id));
   }
 
   /** The pieces of a body; "lost" if it needs bytes that are. Throws the errors of packs. */
   async piecesOf(body: PackedBody): Promise<readonly Piece[] | "lost"> {
-    if (!isBorrowed(body)) return body;
+    if (!isDelta(body)) return body;
     const { runs, damage } = await this.of(body);
     const pieces = piecesIn(runs);
     if (!pieces && damage) throw damage;
     return pieces ?? "lost";
   }
 
-  private async from(first: Step): Promise<Layout> {
-    const lenders: RevisionId[] = [];
+  private async from(first: Step): Promise<RevisionLayout> {
+    const deltaBases: RevisionId[] = [];
     const chain = [first.runs];
     let step = first;
-    while (step.lender) {
-      lenders.push(step.lender);
-      step = await this.stepAt(step.lender);
+    while (step.deltaBase) {
+      deltaBases.push(step.deltaBase);
+      step = await this.stepAt(step.deltaBase);
       chain.push(step.runs);
     }
-    return { runs: composeAll(chain), lenders, steps: chain, damage: step.damage };
+    return { runs: composeAll(chain), deltaBases, steps: chain, damage: step.damage };
   }
 
   private async stepAt(id: RevisionId): Promise<Step> {
@@ -94,7 +94,7 @@ export class Layouts {
     const known = this.steps.get(key);
     if (known) return known;
     const source = { key, pack: undefined, block: 0 };
-    let step: Step = { lender: undefined, runs: [{ source, offset: 0, length: Number.MAX_SAFE_INTEGER }] };
+    let step: Step = { deltaBase: undefined, runs: [{ source, offset: 0, length: Number.MAX_SAFE_INTEGER }] };
     try {
       const found = await this.find(id);
       if (found && found.body !== "lost") step = stepOf(found.body, found.content);
@@ -107,27 +107,30 @@ export class Layouts {
   }
 }
 
-function stepOf(body: Exclude<PackedBody, "lost">, lender?: Content): Step {
-  const placeOf = (pack: PackRef, block: number): Place => ({ key: `${pack.name}/${block}`, pack, block });
-  if (!isBorrowed(body)) {
+function stepOf(body: Exclude<PackedBody, "lost">, deltaBase?: Content): Step {
+  const locationOf = (pack: PackRef, block: number): ByteSource => ({ key: `${pack.name}/${block}`, pack, block });
+  if (!isDelta(body)) {
     const runs = body.map(({ pack, block, offset, length, object }) => ({
-      source: object && lender ? { key: object, pack, block, object, lender } : placeOf(pack, block),
+      source: object && deltaBase ? { key: object, pack, block, object, deltaBase } : locationOf(pack, block),
       offset,
       length,
     }));
-    return { lender: undefined, runs };
+    return { deltaBase: undefined, runs };
   }
-  const runs = body.runs.map((run) => ({ ...run, source: isLent(run) ? undefined : placeOf(body.pack, run.source!) }));
-  return { lender: body.lender, runs };
+  const runs = body.runs.map((run) => ({
+    ...run,
+    source: isFromBase(run) ? undefined : locationOf(body.pack, run.source!),
+  }));
+  return { deltaBase: body.deltaBase, runs };
 }
 
 /** Undefined if some of these bytes are not there. */
-export function piecesIn(runs: readonly Run<Place>[]): Piece[] | undefined {
+export function piecesIn(runs: readonly Run<ByteSource>[]): Piece[] | undefined {
   const pieces: Piece[] = [];
   for (const { source, offset, length } of runs) {
     if (!source?.pack) return undefined;
-    const { pack, block, object, lender } = source;
-    pieces.push({ pack, block, offset, length, ...(object && lender && { object, lender }) });
+    const { pack, block, object, deltaBase } = source;
+    pieces.push({ pack, block, offset, length, ...(object && deltaBase && { object, deltaBase }) });
   }
   return pieces;
 }
@@ -142,9 +145,12 @@ const RUNS_MAX = 200_000;
  * Whether a read of a revision has become so slow that the next one should be stored whole: it takes many hops, has
  * tiny runs, or unpacks four times as many blocks as it fills.
  */
-export function isScattered({ runs, lenders }: Pick<Layout, "runs" | "lenders">, sizeBytes: number): boolean {
+export function isScattered(
+  { runs, deltaBases }: Pick<RevisionLayout, "runs" | "deltaBases">,
+  sizeBytes: number,
+): boolean {
   const runsMax = Math.min(4096 + sizeBytes / 1024, RUNS_MAX + sizeBytes / (128 * 1024));
-  if (lenders.length >= HOPS_MAX || runs.length > runsMax) return true;
+  if (deltaBases.length >= HOPS_MAX || runs.length > runsMax) return true;
   const kept = new LRUCache<string, true>({ max: BLOCKS_KEPT });
   let loads = 0;
   for (const { source } of runs) {

@@ -1,7 +1,7 @@
 import { yieldIfDue } from "../../model/event-loop.js";
 import type { ListedPack } from "../manifest/manifest.js";
 import { BlockKind } from "../packs/block.js";
-import { isBorrowed, type PackedChange, type Piece } from "../packs/pack.js";
+import { isDelta, type PackedChange, type Piece } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 
 /** Whether the table of revisions may name a path of `tree`. It has paths as they are, so nothing is decoded. */
@@ -36,7 +36,9 @@ class BlockUse {
 
   private divided(): Map<number, number> {
     const parts = new Map<number, number>();
-    let [last, users, part] = [0, 0, 0];
+    let last = 0;
+    let users = 0;
+    let part = 0;
     for (const [offset, step] of [...this.steps].sort(([left], [right]) => left - right)) {
       if (users > 0) {
         part += (offset - last) / users;
@@ -100,7 +102,7 @@ export async function sharesOf<Owner>(
 function* piecesOf({ body, externalBody }: PackedChange): Generator<Pick<Piece, "block" | "offset" | "length">> {
   for (const each of [body, externalBody]) {
     if (each === "lost") continue;
-    if (!isBorrowed(each)) yield* each.filter(({ object, length }) => !object && length > 0);
+    if (!isDelta(each)) yield* each.filter(({ object, length }) => !object && length > 0);
     else
       for (const { source: block, ...run } of each.runs)
         if (block !== undefined && run.length > 0) yield { block, ...run };
@@ -109,5 +111,5 @@ function* piecesOf({ body, externalBody }: PackedChange): Generator<Pick<Piece, 
 
 const looseBytesOf = ({ body, externalBody }: PackedChange): number =>
   [body, externalBody]
-    .flatMap((each) => (each === "lost" || isBorrowed(each) ? [] : each))
+    .flatMap((each) => (each === "lost" || isDelta(each) ? [] : each))
     .reduce((sum, { object, length }) => sum + (object ? length : 0), 0);

@@ -98,7 +98,8 @@ export class RevisionAt {
 
   /** The revision `first` counts. */
   private async newestIn(pack: ListedPack, first: number, last: number): Promise<number> {
-    let [low, high] = [first, last];
+    let low = first;
+    let high = last;
     while (low < high) {
       const middle = Math.ceil((low + high) / 2);
       const found = await this.changeAt(pack, middle);

@@ -1,7 +1,7 @@
+import type { RevisionId } from "../../model/delta.js";
 import { eachOf } from "../../model/each.js";
 import { byText } from "../../model/event-loop.js";
 import { extendedBytesOf } from "../../model/file-metadata.js";
-import type { RevisionId } from "../../model/loan.js";
 import { pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { Archive } from "./archive.js";

@@ -7,7 +7,7 @@ export interface Jump {
 /** More jumps than these are joined. */
 const JUMPS_MAX = 32;
 
-export const sizeOf = (jumps: readonly Jump[]): number => jumps.reduce((sum, { sizeMs }) => sum + sizeMs, 0);
+export const totalMsOf = (jumps: readonly Jump[]): number => jumps.reduce((sum, { sizeMs }) => sum + sizeMs, 0);
 
 /**
  * The jumps after `passedMs` have really passed, while the clock has moved on by `movedMs`. A difference up to
@@ -17,7 +17,7 @@ export function jumpsAfter(jumps: readonly Jump[], passedMs: number, movedMs: nu
   const open = jumps.map((jump) => ({ ...jump, leftMs: jump.leftMs - passedMs })).filter(({ leftMs }) => leftMs > 0);
   const aheadMs = movedMs - passedMs;
   if (aheadMs > toleranceMs) {
-    const sizeMs = aheadMs + sizeOf(open.splice(JUMPS_MAX - 1));
+    const sizeMs = aheadMs + totalMsOf(open.splice(JUMPS_MAX - 1));
     return [...open, { sizeMs, leftMs: sizeMs }];
   }
   for (let backMs = -aheadMs; backMs > toleranceMs; ) {

@@ -7,7 +7,7 @@ import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { lastSeenMs } from "../coordination/members.js";
-import { jumpsAfter, sizeOf } from "./jumps.js";
+import { jumpsAfter, totalMsOf } from "./jumps.js";
 
 /** A pause that no monotonic clock has measured, such as a restart of the host, is believed up to this length. */
 const PAUSE_MS_MAX = 3_600_000;
@@ -45,8 +45,8 @@ export interface TimeDependencies {
 export class TrustedTime {
   private last: (Note & { readonly atMs: number; readonly toleranceMs: number }) | undefined;
   private notedMs = Number.NEGATIVE_INFINITY;
-  private toldMs = 0;
-  private readonly looks = new Serial();
+  private reportedMs = 0;
+  private readonly checks = new Serial();
 
   constructor(private readonly dependencies: TimeDependencies) {}
 
@@ -59,12 +59,12 @@ export class TrustedTime {
 
   /** How far the clock was ahead of this time at the last look. */
   get heldMs(): number {
-    return Math.round(sizeOf(this.last?.jumps ?? []));
+    return Math.round(totalMsOf(this.last?.jumps ?? []));
   }
 
   /** Compares the clocks, and exchanges notes with other replicas. With `agrees`, all of them believe the clock. */
-  look(agrees = false): Promise<void> {
-    return this.looks.run(() => this.compare(agrees));
+  check(agrees = false): Promise<void> {
+    return this.checks.run(() => this.compare(agrees));
   }
 
   private async compare(agrees: boolean): Promise<void> {
@@ -83,9 +83,9 @@ export class TrustedTime {
     const agreements = (last?.agreements ?? 0) + Number(agrees);
     const note = { clockMs, jumps, bootId: volume.bootId, uptimeMs: uptimeMs(), agreements };
     this.last = { ...note, atMs: performance.now(), toleranceMs: DIFFERENCE_MS_MAX };
-    if (agrees || this.heldMs !== this.toldMs) this.notedMs = Number.NEGATIVE_INFINITY;
-    if (this.heldMs !== this.toldMs) this.dependencies.onHeld?.(this.heldMs);
-    this.toldMs = this.heldMs;
+    if (agrees || this.heldMs !== this.reportedMs) this.notedMs = Number.NEGATIVE_INFINITY;
+    if (this.heldMs !== this.reportedMs) this.dependencies.onHeld?.(this.heldMs);
+    this.reportedMs = this.heldMs;
     await this.writeNote(note);
   }
 

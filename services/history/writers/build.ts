@@ -3,9 +3,9 @@ import { OverloadedError } from "../../errors/index.js";
 import { allows } from "../../old-formats/capabilities.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { linkOnce } from "../../volume/repeats.js";
-import { laterOf, type Row } from "../heads/entry.js";
+import { type HeadRow, laterOf } from "../heads/entry.js";
 import { headsOfPack, laterRow } from "../heads/from-packs.js";
-import { merged } from "../heads/merged.js";
+import { mergeSorted } from "../heads/merged.js";
 import type { Rows } from "../heads/table-writer.js";
 import { withDue } from "../manifest/due.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
@@ -13,7 +13,7 @@ import { fromPack, isPackDamage } from "../packs/failures.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import { OvertakenError, successorOf } from "./new-pack.js";
-import { DRAFT, discard, newTable, publish, rowsOf, type TableDependencies } from "./new-table.js";
+import { commitPacks, DRAFT, discard, newTable, rowsOf, type TableDependencies } from "./new-table.js";
 import { tablesToMerge } from "./table-merges.js";
 
 /** So many heads are sorted in memory at a time. */
@@ -98,16 +98,16 @@ class Build implements AsyncDisposable {
 
   async swapIn({ generation }: Manifest): Promise<void> {
     const { volume, incarnation } = this.dependencies;
-    const placeOf = (name: string) => volume.control(`${PACKS_DIRECTORY}/${name}`);
+    const locationOf = (name: string) => volume.control(`${PACKS_DIRECTORY}/${name}`);
     const heads: ListedTable[] = [];
     for (const draft of this.built) {
       const name = `${generation}.${incarnation.nextOperation()}.heads`;
-      await linkOnce(volume, placeOf(draft.name), placeOf(name));
+      await linkOnce(volume, locationOf(draft.name), locationOf(name));
       heads.push({ ...draft, name });
     }
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     // The entries may come from a time before a policy changed.
-    await publish(this.dependencies, heads, (now) => withDue({ ...successorOf(now, generation), heads }, [""]));
+    await commitPacks(this.dependencies, heads, (now) => withDue({ ...successorOf(now, generation), heads }, [""]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -151,21 +151,21 @@ class Build implements AsyncDisposable {
     await discard(this.dependencies, sources);
   }
 
-  private mergedRuns(runs: readonly ListedTable[]): AsyncGenerator<Row[]> {
+  private mergedRuns(runs: readonly ListedTable[]): AsyncGenerator<HeadRow[]> {
     const { reader } = this.dependencies.archive.tables;
-    return merged(
+    return mergeSorted(
       runs.map((run) => reader.scan(run, { throttle: this.throttle })),
       laterRow,
     );
   }
 
   /** Leaves out the rows that are no later than what is built. */
-  private async *onlyLater(rows: AsyncIterable<readonly Row[]>): AsyncGenerator<Row[]> {
+  private async *onlyLater(rows: AsyncIterable<readonly HeadRow[]>): AsyncGenerator<HeadRow[]> {
     const { reader } = this.dependencies.archive.tables;
     for await (const some of rows) {
-      const later: Row[] = [];
+      const later: HeadRow[] = [];
       for (const row of some) {
-        let kept: Row | undefined;
+        let kept: HeadRow | undefined;
         for (const table of this.built.toReversed()) kept ??= await reader.find(table, row.key);
         if (!kept || laterRow(kept, row) === row) later.push(row);
       }

@@ -2,7 +2,7 @@ import { VolumeUnavailableError } from "../../errors/index.js";
 import { entriesOf } from "../../index/redis/entries.js";
 import type { ChunkList } from "../../model/chunk-list.js";
 import type { Content } from "../../model/content.js";
-import type { RevisionId } from "../../model/loan.js";
+import type { RevisionId } from "../../model/delta.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry, PackedReceipt } from "../../storage/journal/packed.js";
@@ -14,21 +14,21 @@ import {
   type ListedPack,
   type ListedTable,
   type Manifest,
+  type PackTally,
   type Span,
-  type Tally,
   type Times,
   widened,
 } from "../manifest/manifest.js";
 import { isPackDamage } from "../packs/failures.js";
 import { BY_HASH, BY_PATH } from "../packs/key-order.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
-import { changeIn, externalOf, joined } from "../packs/packed-change.js";
+import { changeIn, externalOf, joinRanges } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type AddedBody, PackWriter } from "../packs/writer.js";
 import { assertKeys, PackKeyError } from "../store/locked-packs.js";
 import { outlineOf, toReceipt } from "../store/receipt.js";
-import { discard, newTable, publish, rowsOf } from "./new-table.js";
+import { commitPacks, discard, newTable, rowsOf } from "./new-table.js";
 import { periodsOf } from "./periods.js";
 
 /** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
@@ -41,7 +41,7 @@ export class OvertakenError extends Error {
 export type Bytes = () => AsyncIterable<Uint8Array>;
 
 /** The revisions that the only change of `record` made. */
-export function rangeOf(record: OperationRecord): CoveredRange {
+export function revisionRangeOf(record: OperationRecord): CoveredRange {
   const change = changeIn({ record });
   const [oldest] = entriesOf(record, change);
   const { baseRevision, revision, baseOperation } = change;
@@ -50,7 +50,7 @@ export function rangeOf(record: OperationRecord): CoveredRange {
 
 /** The gap that a change leaves. */
 export const gapOf = ({ record, generation }: Pick<PackedChange, "record" | "generation">): CoveredRange => ({
-  ...rangeOf(record),
+  ...revisionRangeOf(record),
   firstGeneration: generation,
 });
 
@@ -60,7 +60,7 @@ export function idOf(record: OperationRecord, which: "body" | "externalBody"): R
   return { operation: record.operation, path, revision: revision - (which === "body" ? 0 : 1) };
 }
 
-export function sizeOf(record: OperationRecord): number {
+export function recordSizeOf(record: OperationRecord): number {
   let sizeBytes = 0;
   for (const change of record.changes)
     sizeBytes += (change.content?.sizeBytes ?? 0) + (externalOf(change)?.sizeBytes ?? 0);
@@ -74,7 +74,7 @@ export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDep
 /** A pack that is being written, and the manifest that makes it count. */
 export class NewPack implements AsyncDisposable {
   /** What retention has found expired in the sources, and this pack still has. */
-  expired: Tally | undefined;
+  expired: PackTally | undefined;
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
   private readonly counts = { paths: 0, revisions: 0 };
   private readonly spans: Record<string, Span> = {};
@@ -138,9 +138,9 @@ export class NewPack implements AsyncDisposable {
   }
 
   /** The same for a content that borrows. */
-  addLoan(...loan: Parameters<PackWriter["addLoan"]>): Promise<AddedBody | Error> {
+  addDelta(...delta: Parameters<PackWriter["addDelta"]>): Promise<AddedBody | Error> {
     this.hasLoans = true;
-    return this.unlessDamaged(this.writer.addLoan(...loan));
+    return this.unlessDamaged(this.writer.addDelta(...delta));
   }
 
   addBlock(...block: Parameters<PackWriter["addBlock"]>): Promise<number> {
@@ -184,13 +184,13 @@ export class NewPack implements AsyncDisposable {
       const body = content ? await add(content, each, "body") : [];
       changes.push({ record: each.record, generation: each.generation, body, externalBody });
       this.operations.add(each.record.operation);
-      this.facts.logicalBytes += sizeOf(each.record);
+      this.facts.logicalBytes += recordSizeOf(each.record);
     }
     const all = [
-      ...kept.map(({ record }) => rangeOf(record)),
+      ...kept.map(({ record }) => revisionRangeOf(record)),
       ...removed.map((each) => ({ ...each, isRemoved: true })),
     ];
-    const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
+    const ranges = joinRanges(all, (left, right) => left.isRemoved === right.isRemoved);
     const periods = this.dependencies.archive.allows("packSummaries") ? periodsOf(changes) : [];
     await this.writer.addPath({ path, ranges, periods, changes });
     if (ranges[0]?.first === 1) this.counts.paths += 1;
@@ -248,7 +248,7 @@ export class NewPack implements AsyncDisposable {
       await discard(dependencies, [pack]).catch(() => undefined);
       throw error;
     }
-    await publish(dependencies, [pack, ...tables], (manifest) => {
+    await commitPacks(dependencies, [pack, ...tables], (manifest) => {
       const next = change(successorOf(manifest, generation));
       return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
     });

@@ -41,23 +41,23 @@ export async function discard({ volume }: TableDependencies, files: readonly { n
  * Makes new packs and tables count: swaps in what `change` makes of the manifest. If that throws at its first
  * call, the files are removed.
  */
-export async function publish(
+export async function commitPacks(
   dependencies: TableDependencies,
   files: readonly { name: string }[],
   change: (manifest: Manifest) => Manifest,
 ): Promise<void> {
-  let isOffered = false;
+  let isReserved = false;
   try {
     await dependencies.archive.manifests.update((manifest) => {
       // The rename was carried out, and its reply was lost.
       if ([...manifest.packs, ...(manifest.heads ?? [])].some(({ name }) => name === files[0]?.name)) return undefined;
       const next = change(manifest);
-      isOffered = true;
+      isReserved = true;
       return next;
     });
   } catch (error) {
     // A file that any manifest has named may be in use. Only a sweep can tell.
-    if (!isOffered) await discard(dependencies, files);
+    if (!isReserved) await discard(dependencies, files);
     throw error;
   }
 }

@@ -1,6 +1,6 @@
 import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Period } from "../../storage/journal/packed.js";
+import type { RevisionPeriod } from "../../storage/journal/packed.js";
 
 /** Fewer changes are read as quickly as they are passed over. */
 const CHANGES_MIN = 16;
@@ -8,14 +8,15 @@ const CHANGES_MIN = 16;
 const REVISIONS_MAX = 128;
 
 /** The periods of the changes of one path in a pack, which come oldest first. */
-export function periodsOf(changes: readonly { readonly record: OperationRecord }[]): Period[] {
-  const periods: Period[] = [];
+export function periodsOf(changes: readonly { readonly record: OperationRecord }[]): RevisionPeriod[] {
+  const periods: RevisionPeriod[] = [];
   if (changes.length < CHANGES_MIN) return periods;
   for (const { record } of changes)
     for (const { revision, timeMs } of record.changes.flatMap((change) => entriesOf(record, change))) {
       const open = periods.at(-1);
       if (open?.last === revision - 1 && revision - open.first < REVISIONS_MAX) {
-        const [earliestMs, latestMs] = [Math.min(open.earliestMs, timeMs), Math.max(open.latestMs, timeMs)];
+        const earliestMs = Math.min(open.earliestMs, timeMs);
+        const latestMs = Math.max(open.latestMs, timeMs);
         periods[periods.length - 1] = { first: open.first, last: revision, earliestMs, latestMs };
       } else periods.push({ first: revision, last: revision, earliestMs: timeMs, latestMs: timeMs });
     }

@@ -1,10 +1,10 @@
 import type { HistoryDependencies } from "../dependencies.js";
 import { isForgotten } from "../heads/entry.js";
-import { merged } from "../heads/merged.js";
+import { mergeSorted } from "../heads/merged.js";
 import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import type { Throttle } from "../packs/throttle.js";
 import { successorOf } from "./new-pack.js";
-import { newTable, publish } from "./new-table.js";
+import { commitPacks, newTable } from "./new-table.js";
 
 /** Fewer tables are not merged: each merge costs a swap. */
 const FAN_IN = 4;
@@ -35,9 +35,9 @@ export async function mergeTables(
   const older = heads.slice(0, heads.length - sources.length);
   async function* rows() {
     // A mark of forgetting is needed only while an older table may have its path.
-    for await (const some of merged(sources.map((source) => reader.scan(source, { throttle }))))
+    for await (const some of mergeSorted(sources.map((source) => reader.scan(source, { throttle }))))
       yield older.length > 0 ? some : some.filter((row) => !isForgotten(row));
   }
   const table = await newTable(dependencies, generation, rows(), throttle);
-  await publish(dependencies, [table], (now) => ({ ...successorOf(now, generation), heads: [...older, table] }));
+  await commitPacks(dependencies, [table], (now) => ({ ...successorOf(now, generation), heads: [...older, table] }));
 }

@@ -46,7 +46,8 @@ export class Tentative implements AsyncDisposable {
 
   private async remove(): Promise<void> {
     const { volume } = this.dependencies;
-    const [directory, name] = [volume.control(PACKS_DIRECTORY), markerOf(`.${this.operation}`)];
+    const directory = volume.control(PACKS_DIRECTORY);
+    const name = markerOf(`.${this.operation}`);
     if (!this.isListed) {
       if (isMarkerOfAny(name, (await volume.list(directory)) ?? [])) return;
       // Otherwise a power cut could bring the pack back alone.

@@ -4,13 +4,13 @@ import { batchesOf } from "../../model/each.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Packed } from "../../storage/journal/packed.js";
-import type { IndexState, Range } from "../redis/bounds.js";
+import type { IndexedRange, IndexState } from "../redis/bounds.js";
 import type { Index } from "../redis/index.js";
 
 const PAGE = 256;
 const RELEASED_MAX = 32;
 /** A trim ends after so many pages without a packed revision: all that follow are younger still. */
-const BARREN_PAGES_MAX = 4;
+const EMPTY_PAGES_MAX = 4;
 /** A trim and a refill aim at this share of the budget, so that the next change does not begin another trim. */
 const FILLED_SHARE = 0.9;
 /** How long the other replicas leave the work to one that has stopped doing it. */
@@ -20,7 +20,7 @@ const CLAIM_MS = 5_000;
  * Keeps a bounded index near `indexBytesMax`. Beyond it, packed revisions go, the oldest first. After a rebuild they come
  * back, the newest first. All others always stay, so the index may be larger until the next compaction.
  */
-export class Budget {
+export class IndexBudget {
   private readonly id = randomUUID();
   /** The generation of the manifest in which nothing more could go. */
   private spent: number | undefined;
@@ -35,12 +35,12 @@ export class Budget {
     private readonly isUnknown?: (path: FilePath) => Promise<boolean>,
   ) {}
 
-  private get aimBytes(): number {
+  private get targetBytes(): number {
     return this.limits.indexBytesMax * FILLED_SHARE;
   }
 
   /** One round in the background. With nothing to do, it is one call to Redis. */
-  async tend(signal?: AbortSignal): Promise<void> {
+  async maintain(signal?: AbortSignal): Promise<void> {
     const state = await this.index.bounds.state();
     const { built, sizeBytes, needsRefill } = state;
     if (built === undefined) return;
@@ -81,7 +81,7 @@ export class Budget {
     const durable = await this.durable();
     // A replica that announces a revision after it was dropped would tell watchers of it again.
     if (await coverage.isAnyBehind()) return;
-    for (let offset = 0, barren = 0; barren < BARREN_PAGES_MAX; ) {
+    for (let offset = 0, empty = 0; empty < EMPTY_PAGES_MAX; ) {
       const page = await bounds.oldest(offset, PAGE);
       if (page.length === 0) break;
       const chunks = page.filter((each) => each !== undefined);
@@ -90,8 +90,8 @@ export class Budget {
       const going = chunks.map((each) => ({ ...each, last: Math.min(each.last, floors.get(each.path) ?? 0) }));
       const released = await this.release(going.filter(({ first, last }) => Math.max(1, first) <= last));
       const sizeBytes = (await this.releaseLeftOvers(chunks.filter(({ path }) => !floors.get(path)))) ?? released;
-      if (sizeBytes !== undefined && sizeBytes <= this.aimBytes) return;
-      barren = sizeBytes === undefined ? barren + 1 : 0;
+      if (sizeBytes !== undefined && sizeBytes <= this.targetBytes) return;
+      empty = sizeBytes === undefined ? empty + 1 : 0;
       // The chunks that stay are at the front now.
       const asked = new Set(page.map(nameOf));
       offset += (await bounds.oldest(offset, page.length)).filter((each) => asked.has(nameOf(each))).length;
@@ -104,7 +104,7 @@ export class Budget {
    * being replaced. They would never be packed, and some pages of them would end every trim. It stops at the first path
    * that waits for its first pack, since the others are younger.
    */
-  private async releaseLeftOvers(unpacked: readonly Range[]): Promise<number | undefined> {
+  private async releaseLeftOvers(unpacked: readonly IndexedRange[]): Promise<number | undefined> {
     const { isUnknown } = this;
     if (!isUnknown) return undefined;
     let sizeBytes: number | undefined;
@@ -117,9 +117,9 @@ export class Budget {
   }
 
   /** Releases few ranges at a time, so that a small budget is not undercut by far. */
-  private async release(ranges: Range[]): Promise<number | undefined> {
+  private async release(ranges: IndexedRange[]): Promise<number | undefined> {
     let sizeBytes: number | undefined;
-    while (ranges.length > 0 && (sizeBytes ?? Number.POSITIVE_INFINITY) > this.aimBytes)
+    while (ranges.length > 0 && (sizeBytes ?? Number.POSITIVE_INFINITY) > this.targetBytes)
       sizeBytes = await this.index.bounds.release(ranges.splice(0, RELEASED_MAX));
     return sizeBytes;
   }
@@ -134,7 +134,7 @@ export class Budget {
     let { sizeBytes = Number.POSITIVE_INFINITY } = first;
     let startMs = performance.now();
     for await (const batch of batchesOf(this.packed.newest(), PAGE)) {
-      if (sizeBytes >= this.aimBytes) break;
+      if (sizeBytes >= this.targetBytes) break;
       // First, since a revision that is indexed here does not enter the log for watchers any more.
       await coverage.cover();
       await this.index.reapply(batch);
@@ -149,4 +149,4 @@ export class Budget {
   }
 }
 
-const nameOf = (chunk: Range | undefined): string => `${chunk?.first} ${chunk?.path}`;
+const nameOf = (chunk: IndexedRange | undefined): string => `${chunk?.first} ${chunk?.path}`;

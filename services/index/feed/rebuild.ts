@@ -16,9 +16,9 @@ import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Announced } from "../redis/bounds.js";
 import type { Index } from "../redis/index.js";
 import { type IndexedChange, type IndexedRecord, toIndexed } from "../redis/indexed-record.js";
-import type { Budget } from "./budget.js";
+import type { IndexBudget } from "./budget.js";
 
-export interface Rebuilt {
+export interface RebuiltIndex {
   readonly paths: number;
   readonly revisions: number;
   readonly journals: number;
@@ -49,9 +49,9 @@ const CLAIM_RETRY_MS = 100;
  * before it in the journals; then what the packs have kept. It reads no packed content.
  *
  * Of the packs, a bounded index needs only the request ids that have not expired. Changes go on after those, so their
- * pause does not grow with the history. `Budget` brings packed revisions back afterwards.
+ * pause does not grow with the history. `IndexBudget` brings packed revisions back afterwards.
  */
-export class Rebuild {
+export class IndexRebuild {
   private readonly rebuilding = new SingleFlight<Found | undefined>();
 
   constructor(
@@ -61,14 +61,14 @@ export class Rebuild {
     private readonly batons: Batons,
     private readonly resolver: Resolver,
     private readonly heads: Heads,
-    private readonly budget: Budget,
+    private readonly budget: IndexBudget,
     private readonly requestIdKeepMs: number,
     /** How many paths are indexed at once. */
     private readonly parallel: number,
   ) {}
 
   /** Rebuilds the index. Joins a rebuild that is under way here, and first waits for one at another replica. */
-  async run(): Promise<Rebuilt> {
+  async run(): Promise<RebuiltIndex> {
     for (;;) {
       const joined = await this.rebuilding.run(() => this.claimAndRebuild());
       if (!joined) continue; // it had joined `runIfMissing`, which had nothing to do
@@ -82,7 +82,7 @@ export class Rebuild {
    * Rebuilds the index if it is missing and no other replica rebuilds it. Returns undefined when there was nothing to
    * do.
    */
-  async runIfMissing(): Promise<Rebuilt | undefined> {
+  async runIfMissing(): Promise<RebuiltIndex | undefined> {
     if (this.rebuilding.underWay) return undefined;
     const found = await this.rebuilding.run(async () => {
       for (;;) {
@@ -190,7 +190,7 @@ export class Rebuild {
 
   /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
   private async *chain(path: FilePath, lowest: number, found: Found): AsyncGenerator<Announced> {
-    const baton = await this.batons.look(path, () => found.recorded.get(path));
+    const baton = await this.batons.probe(path, () => found.recorded.get(path));
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
     if (baton && !isFinished(baton) && !isWaiting(baton) && (await this.resolver.hasCommitted(baton.owner))) {
@@ -240,7 +240,7 @@ function countPacked(found: Found, batch: readonly OperationRecord[]): void {
   }
 }
 
-const rebuiltOf = ({ paths, revisions, read, records }: Found): Rebuilt => ({
+const rebuiltOf = ({ paths, revisions, read, records }: Found): RebuiltIndex => ({
   paths: paths.size,
   revisions,
   journals: read.size,

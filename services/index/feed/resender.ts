@@ -22,9 +22,9 @@ export class Resender {
   ) {}
 
   /** Checks whether Redis has lost batches, and indexes them again. Returns how many records that took. */
-  async look(): Promise<number> {
+  async poll(): Promise<number> {
     const from = await this.announcer.forgotten();
-    if (from === undefined) return await this.lookAtEnded();
+    if (from === undefined) return await this.checkEnded();
     const run = await this.index.run();
     const builtIn = await this.index.builtIn();
     // A missing index is rebuilt instead. One that was built in this life of Redis has everything that was sent before.
@@ -40,7 +40,7 @@ export class Resender {
   }
 
   /** Redis may have lost the last batches of a replica that has ended since, and none of this one. */
-  private async lookAtEnded(): Promise<number> {
+  private async checkEnded(): Promise<number> {
     const { connection } = this.index;
     if (connection <= this.checkedOver || (await this.index.builtIn()) === undefined) return 0;
     const records = await this.tails.indexAll();

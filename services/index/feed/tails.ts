@@ -110,7 +110,7 @@ export class Tails {
 
   /** The operations committed on `path` after revision `indexed`, oldest first. */
   private async chainSince(path: FilePath, indexed: number): Promise<OperationRecord[]> {
-    const baton = await this.batons.look(path);
+    const baton = await this.batons.probe(path);
     const chain: OperationRecord[] = [];
     let head = baton && (await this.heads.lastOf(path, baton.last));
     while (head && head.change.revision > indexed) {

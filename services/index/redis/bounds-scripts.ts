@@ -1,5 +1,5 @@
 /** The scripts that keep a bounded index within its budget. */
-import { BOUNDS, LOOK, SWEEP, script } from "./scripts.js";
+import { BOUNDS, READY_CHECK, SWEEP, script } from "./scripts.js";
 
 /** How many changes the log keeps once no change was made for the whole term of request ids. */
 const CHANGES_AT_REST = 4_000;
@@ -7,7 +7,7 @@ const CHANGES_AT_REST = 4_000;
 const REWRITTEN_MAX = 10_000;
 
 /** Removes what has expired. Returns `ready`, the bytes of a bounded index, and whether it waits for its refill. */
-export const TEND = script(`${LOOK}${SWEEP}
+export const EXPIRE = script(`${READY_CHECK}${SWEEP}
 local ready, requests, counts = look()
 if sweep() == #requests and counts.bytes then redis.call('XTRIM', P .. 'changes', 'MAXLEN', ${CHANGES_AT_REST}) end
 return { ready, counts.bytes or false, counts.refill or 0, nowMs }`);
@@ -65,7 +65,7 @@ if tonumber(redis.call('ZSCORE', KEYS[1] .. 'ages', chunkOf(ARGV[3], ARGV[2]))) 
 ${RELEASE.text}`);
 
 /** ARGV[1] is a generation of the manifest whose request ids are all indexed. Returns 0 while the index is missing. */
-export const COVER = script(`${LOOK}
+export const COVER = script(`${READY_CHECK}
 if not look() then return 0 end
 redis.call('HSET', P .. 'counts', 'covered', ARGV[1])
 return 1`);

@@ -1,7 +1,7 @@
 import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
-import { BRIDGE, COVER, RELEASE, RELEASE_UNCHANGED, TEND } from "./bounds-scripts.js";
+import { BRIDGE, COVER, EXPIRE, RELEASE, RELEASE_UNCHANGED } from "./bounds-scripts.js";
+import type { IndexConnection } from "./connection.js";
 import type { IndexedChange, IndexedRecord } from "./indexed-record.js";
-import type { Line } from "./line.js";
 import { CHUNK } from "./scripts.js";
 
 export interface IndexState {
@@ -16,7 +16,7 @@ export interface IndexState {
 }
 
 /** Consecutive revisions of a path. */
-export interface Range {
+export interface IndexedRange {
   readonly path: FilePath;
   readonly first: number;
   readonly last: number;
@@ -35,11 +35,11 @@ const RANGES_MAX = 128;
  * path, which `ages` sorts by the time of the newest.
  */
 export class Bounds {
-  constructor(private readonly line: Line) {}
+  constructor(private readonly connection: IndexConnection) {}
 
   /** Also removes the request ids that have expired. */
   async state(): Promise<IndexState> {
-    const [built, bytes, refill, nowMs] = (await this.line.carryOut(TEND)) as [
+    const [built, bytes, refill, nowMs] = (await this.connection.carryOut(EXPIRE)) as [
       string | null,
       number | null,
       number,
@@ -49,8 +49,8 @@ export class Bounds {
   }
 
   /** The chunks at the ranks from `offset` on, oldest first. Undefined stands for one that this service did not write. */
-  async oldest(offset: number, count: number): Promise<(Range | undefined)[]> {
-    const members = await this.line.ask((redis, key) =>
+  async oldest(offset: number, count: number): Promise<(IndexedRange | undefined)[]> {
+    const members = await this.connection.ask((redis, key) =>
       redis.zrange(key("ages"), `${offset}`, `${offset + count - 1}`),
     );
     return members.map((member) => {
@@ -61,11 +61,11 @@ export class Bounds {
   }
 
   /** Takes out revisions that are packed durably, or removed. Returns the size that is left; undefined for no ranges. */
-  async release(ranges: Iterable<Range>): Promise<number | undefined> {
+  async release(ranges: Iterable<IndexedRange>): Promise<number | undefined> {
     let sizeBytes: number | undefined;
     const args: (string | number)[] = [];
     const send = async (): Promise<void> => {
-      sizeBytes = (await this.line.carryOut(RELEASE, ...args.splice(0))) as number;
+      sizeBytes = (await this.connection.carryOut(RELEASE, ...args.splice(0))) as number;
     };
     for (const { path, first, last } of ranges)
       for (let from = first; from <= last; ) {
@@ -81,22 +81,25 @@ export class Bounds {
    * Takes out a whole chunk if `isLeftOver`, unless a change of it is indexed meanwhile. Returns the size that is left;
    * undefined if the chunk stays.
    */
-  async releaseIf({ path, first, last }: Range, isLeftOver: () => Promise<boolean>): Promise<number | undefined> {
-    const age = await this.line.ask((redis, key) => redis.zscore(key("ages"), `${first / CHUNK} ${path}`));
+  async releaseIf(
+    { path, first, last }: IndexedRange,
+    isLeftOver: () => Promise<boolean>,
+  ): Promise<number | undefined> {
+    const age = await this.connection.ask((redis, key) => redis.zscore(key("ages"), `${first / CHUNK} ${path}`));
     if (age === null || !(await isLeftOver())) return undefined;
-    const left = await this.line.carryOut(RELEASE_UNCHANGED, pathHash(path), path, first, last, age);
+    const left = await this.connection.carryOut(RELEASE_UNCHANGED, pathHash(path), path, first, last, age);
     return (left as number | null) ?? undefined;
   }
 
   /** The generation of the manifest whose request ids are all indexed. */
   async covered(): Promise<number | undefined> {
-    const covered = await this.line.ask((redis, key) => redis.hget(key("counts"), "covered"));
+    const covered = await this.connection.ask((redis, key) => redis.hget(key("counts"), "covered"));
     return covered === null ? undefined : Number(covered);
   }
 
   /** Returns false while the index is missing. */
   async cover(generation: number): Promise<boolean> {
-    return (await this.line.carryOut(COVER, generation)) === 1;
+    return (await this.connection.carryOut(COVER, generation)) === 1;
   }
 
   /** Moves the heads to `changes`. `floors` has the newest revision of each path that `generation` has packed. */
@@ -109,19 +112,19 @@ export class Bounds {
       ...[pathHash(path), baseRevision + 1, revision],
       ...[record.operation, floors.get(path) ?? 0],
     ]);
-    await this.line.carryOut(BRIDGE, generation, ...args);
+    await this.connection.carryOut(BRIDGE, generation, ...args);
   }
 
   async refilled(): Promise<void> {
-    await this.line.ask((redis, key) => redis.hdel(key("counts"), "refill"));
+    await this.connection.ask((redis, key) => redis.hdel(key("counts"), "refill"));
   }
 
   /** Claims the care of the index for `ms`, or renews the claim. It only saves work, so Redis may lose or refuse it. */
   async claim(own: string, ms: number): Promise<boolean> {
-    const theirs = await this.line.ask((redis, key) => redis.get(key("tender")));
+    const theirs = await this.connection.ask((redis, key) => redis.get(key("tender")));
     if (theirs !== null && theirs !== own) return false;
     // A Redis that is full takes no new key, and needs the care most.
-    await this.line.ask((redis, key) => redis.set(key("tender"), own, "PX", ms).catch(() => undefined));
+    await this.connection.ask((redis, key) => redis.set(key("tender"), own, "PX", ms).catch(() => undefined));
     return true;
   }
 }

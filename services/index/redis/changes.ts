@@ -3,7 +3,7 @@ import type { Redis } from "ioredis";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import { waitFor } from "../../model/waiting.js";
-import type { Line } from "./line.js";
+import type { IndexConnection } from "./connection.js";
 
 /**
  * A position in the log of changes. Its numbers have no gaps, but are valid only within one build of the index and one
@@ -55,7 +55,7 @@ export class ChangesReader {
   /** Resolves when a connection of its own has opened, or has failed to. */
   protected tried: Promise<unknown> | undefined;
 
-  constructor(protected readonly line: Line) {}
+  constructor(protected readonly line: IndexConnection) {}
 
   protected get redis(): Redis {
     return this.line.redis;
@@ -111,10 +111,10 @@ export class ChangesTail extends ChangesReader {
   private own: { readonly url: string; readonly redis: Redis } | undefined;
 
   constructor(
-    line: Line,
+    connection: IndexConnection,
     private readonly commandTimeoutMs: number,
   ) {
-    super(line);
+    super(connection);
   }
 
   /** Follows the index to another server. */

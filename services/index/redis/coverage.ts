@@ -7,7 +7,7 @@ import type { OperationRecord } from "../../model/record.js";
 import { SingleFlight } from "../../model/serial.js";
 import { ignoreDamagedPack, type Packed } from "../../storage/journal/packed.js";
 import type { Announced, Bounds } from "./bounds.js";
-import type { Known } from "./look-ups.js";
+import type { LookUpResult } from "./look-ups.js";
 
 /** Receipts that are sorted by revision and indexed together. A replica has at most about as many waiting. */
 const RECEIPTS_MAX = 10_000;
@@ -15,11 +15,11 @@ const RECEIPTS_MAX = 10_000;
 const ATTEMPTS_MAX = 16;
 const PARALLEL = 8;
 
-/** `Index`, which also asks `Coverage` when Redis lacks the base of a change. */
+/** `Index`, which also asks `IndexCoverage` when Redis lacks the base of a change. */
 interface CoveredIndex {
   readonly bounds: Bounds;
   readonly connection: number;
-  lookUp(request: string, paths: readonly FilePath[]): Promise<Known>;
+  lookUp(request: string, paths: readonly FilePath[]): Promise<LookUpResult>;
   watermark(incarnation: IncarnationId): Promise<number>;
   account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void>;
   reapply(records: readonly OperationRecord[]): Promise<void>;
@@ -33,10 +33,10 @@ interface CoveredIndex {
  * that generation itself, and tells it with each look-up, so both go back in time together. The bases of a packed record
  * are packed, so a search for a request id ends at the first packed record.
  */
-export class Coverage {
+export class IndexCoverage {
   private readonly covering = new SingleFlight<number>();
   /** The paths of a transaction share one second look-up. */
-  private readonly repeated = new WeakMap<Known, Promise<Known>>();
+  private readonly repeated = new WeakMap<LookUpResult, Promise<LookUpResult>>();
 
   constructor(
     private readonly index: CoveredIndex,
@@ -120,7 +120,7 @@ export class Coverage {
   async endAt(
     { record, change }: Announced,
     request: RequestName,
-    known: Known,
+    known: LookUpResult,
   ): Promise<{ readonly earlier: OperationId | undefined } | undefined> {
     const { packed } = this;
     if ((known.covered ?? 0) > packed.generation) await packed.refresh();
@@ -140,7 +140,7 @@ export class Coverage {
     throw new IndexUnavailableError();
   }
 
-  private async askAgain({ identity, requestId }: RequestName): Promise<Known> {
+  private async askAgain({ identity, requestId }: RequestName): Promise<LookUpResult> {
     await this.cover();
     return await this.index.lookUp(ownedId(identity, requestId), []);
   }

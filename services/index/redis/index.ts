@@ -3,23 +3,23 @@ import { IndexUnavailableError, redisFailureIn } from "../../errors/index.js";
 import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { byBytes, type FilePath, pathHash } from "../../model/path.js";
-import { type Patience, retry } from "../../model/waiting.js";
+import { type RetryLimits, retry } from "../../model/waiting.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../storage/journal/packed.js";
 import { Bounds } from "./bounds.js";
 import { ChangesReader, ChangesTail, runOf } from "./changes.js";
-import { Coverage } from "./coverage.js";
+import { IndexConnection } from "./connection.js";
+import { IndexCoverage } from "./coverage.js";
 import { unpackOperation } from "./entry.js";
 import type { IndexedRecord } from "./indexed-record.js";
-import { Line } from "./line.js";
-import { type Known, LookUps } from "./look-ups.js";
+import { type LookUpResult, LookUps } from "./look-ups.js";
+import { Membership } from "./membership.js";
+import { PendingNotifications } from "./pending-notifications.js";
 import { Pieces } from "./pieces.js";
 import { RecentRequests } from "./recent-requests.js";
-import { Roll } from "./roll.js";
 import { ANNOUNCE, CLAIM_REBUILD, END_REBUILD, FORGET, LOOK_UP, PATHS, READY, RENEW_REBUILD } from "./scripts.js";
-import { Untold } from "./untold.js";
 
-export type { Known } from "./look-ups.js";
+export type { LookUpResult } from "./look-ups.js";
 
 export interface IndexLimits {
   readonly commandTimeoutMs: number;
@@ -64,7 +64,7 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * indexed. An operation that commits on top of one that is not indexed yet has that one indexed first.
  */
 export class Index {
-  readonly line: Line;
+  readonly line: IndexConnection;
   private readonly lookUps = new LookUps((keys) => this.line.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
   /** The connection over which a rebuild of this replica has cleared the index. */
   private clearedOver: number | undefined;
@@ -73,7 +73,7 @@ export class Index {
   readonly missing = new Emitter();
   readonly recent = new RecentRequests();
   readonly bounds: Bounds;
-  coverage = new Coverage(this, NOTHING_PACKED);
+  coverage = new IndexCoverage(this, NOTHING_PACKED);
 
   constructor(
     url: string,
@@ -83,14 +83,14 @@ export class Index {
     /** Simulations pass a Redis of their own. */
     connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
   ) {
-    this.line = new Line(url, volumeId, limits.commandTimeoutMs, onError, connect);
+    this.line = new IndexConnection(url, volumeId, limits.commandTimeoutMs, onError, connect);
     this.bounds = new Bounds(this.line);
   }
 
   /** Names the history that answers for what a bounded index lacks. The index is opened first, to find the volume's id. */
   restOn(journals: Journals): void {
     this.journals = journals;
-    this.coverage = new Coverage(this, journals.packed);
+    this.coverage = new IndexCoverage(this, journals.packed);
   }
 
   /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
@@ -108,22 +108,22 @@ export class Index {
    * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the index is
    * missing or being rebuilt, unless it can wait for that.
    */
-  lookUp(request: string, paths: readonly FilePath[], patience?: Patience): Promise<Known> {
-    return this.patiently(() => this.lookUpOnce(request, paths), patience);
+  lookUp(request: string, paths: readonly FilePath[], retryLimits?: RetryLimits): Promise<LookUpResult> {
+    return this.withRetries(() => this.lookUpOnce(request, paths), retryLimits);
   }
 
   /**
    * Repeats a read of the index while that moves to another server and is rebuilt there. Unlike in `acrossMove`, the
    * caller may keep its leases meanwhile, since a majority of the lock servers still renews them.
    */
-  patiently<T>(read: () => Promise<T>, patience?: Patience): Promise<T> {
+  withRetries<T>(read: () => Promise<T>, retryLimits?: RetryLimits): Promise<T> {
     if (!this.line.expectsRecovery) return read();
     const mayPass = (error: unknown): boolean =>
       error instanceof IndexUnavailableError && !redisFailureIn(error)?.isReply && this.line.expectsRecovery;
-    return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0, ...patience }, mayPass, read);
+    return retry({ pauseMs: RECOVERY_POLL_MS, msMax: this.limits.lockWaitMs ?? 0, ...retryLimits }, mayPass, read);
   }
 
-  private async lookUpOnce(request: string, paths: readonly FilePath[]): Promise<Known> {
+  private async lookUpOnce(request: string, paths: readonly FilePath[]): Promise<LookUpResult> {
     const known = await this.lookUps.ask(request, paths).catch((error: unknown) => {
       this.recent.learn(undefined);
       throw error;
@@ -171,7 +171,7 @@ export class Index {
     await this.announce(records, 0, undefined);
   }
 
-  /** Like `apply`, for `Coverage`, which cannot bridge before it has ended. */
+  /** Like `apply`, for `IndexCoverage`, which cannot bridge before it has ended. */
   async applyPacked(receipts: readonly IndexedRecord[]): Promise<void> {
     await this.announce(receipts, this.limits.changesKeptMax, undefined, false);
   }
@@ -200,12 +200,12 @@ export class Index {
     }
   }
 
-  get untold(): Untold {
-    return new Untold(this.line, this.limits.changesKeptMax);
+  get pendingNotifications(): PendingNotifications {
+    return new PendingNotifications(this.line, this.limits.changesKeptMax);
   }
 
-  get roll(): Roll {
-    return new Roll(this.line);
+  get membership(): Membership {
+    return new Membership(this.line);
   }
 
   /** Reads the log of changes without waiting. */
@@ -280,7 +280,7 @@ export class Index {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
-    const found = await this.patiently(async () => {
+    const found = await this.withRetries(async () => {
       const paths = (await this.line.carryOut(PATHS, from, to, count)) as FilePath[] | null;
       if (paths) return paths;
       this.missing.emit();

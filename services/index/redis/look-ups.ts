@@ -3,7 +3,7 @@ import { type FilePath, pathHash } from "../../model/path.js";
 import { unpackOperation } from "./entry.js";
 
 /** What the index knows before a change. It counts only as far as the volume agrees. */
-export interface Known {
+export interface LookUpResult {
   /** The committed operation with the same request id. */
   readonly earlier: OperationId | undefined;
   /** For each path, the newest operation up to which everything is indexed. */
@@ -20,7 +20,7 @@ const KEYS_MAX = 1_000;
 interface Question {
   readonly requestId: string;
   readonly paths: readonly FilePath[];
-  readonly answer: PromiseWithResolvers<Known | undefined>;
+  readonly answer: PromiseWithResolvers<LookUpResult | undefined>;
 }
 
 /**
@@ -35,12 +35,12 @@ export class LookUps {
 
   constructor(
     /** Runs the script LOOK_UP. */
-    private readonly look: (keys: readonly string[]) => Promise<readonly (string | null)[]>,
+    private readonly lookUp: (keys: readonly string[]) => Promise<readonly (string | null)[]>,
   ) {}
 
-  /** Returns undefined while the index is missing. Throws what `look` throws. */
-  ask(requestId: string, paths: readonly FilePath[]): Promise<Known | undefined> {
-    const answer = Promise.withResolvers<Known | undefined>();
+  /** Returns undefined while the index is missing. Throws what `lookUp` throws. */
+  ask(requestId: string, paths: readonly FilePath[]): Promise<LookUpResult | undefined> {
+    const answer = Promise.withResolvers<LookUpResult | undefined>();
     this.questions.push({ requestId, paths, answer });
     this.asking ??= this.askAll();
     return answer.promise;
@@ -63,7 +63,7 @@ export class LookUps {
     }
     const asked = this.questions.splice(0, count);
     try {
-      const [ready, ...found] = await this.look(keys);
+      const [ready, ...found] = await this.lookUp(keys);
       this.isInDoubt = !ready;
       const [stamp, covered] = found.slice(keys.length).map((each) => (each ? Number(each) : undefined));
       const answers = found.values();
@@ -77,7 +77,7 @@ export class LookUps {
 }
 
 /** Takes the answers to one question from those to all. */
-function knownOf({ paths }: Question, answers: Iterator<string | null>): Known {
+function knownOf({ paths }: Question, answers: Iterator<string | null>): LookUpResult {
   const found = answers.next().value;
   const earlier = found && !isOperationId(found) ? unpackOperation(Buffer.from(found, "hex")) : found;
   const heads = new Map<FilePath, OperationId>();

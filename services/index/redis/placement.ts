@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
 import { pause, waitFor } from "../../model/waiting.js";
 import { ignoreRefusal } from "../../volume/volume.js";
-import type { Line } from "./line.js";
+import type { IndexConnection } from "./connection.js";
 import type { Peers } from "./peers.js";
 
 /** How often `check` is called. */
@@ -58,13 +58,13 @@ export class Placement {
   private loss: { readonly sinceMs: number; readonly connectedMs: number } | undefined;
 
   constructor(
-    private readonly line: Line,
+    private readonly connection: IndexConnection,
     private readonly servers: PlacementServers,
     private readonly peers: Peers,
     /** Called when this replica has followed the index to another server. */
     private readonly onMoved: (url: string) => void,
   ) {
-    if (this.isMovable) line.detach();
+    if (this.isMovable) connection.detach();
     else this.attached = "";
   }
 
@@ -74,27 +74,28 @@ export class Placement {
 
   /** Probes the servers once, and follows or moves the index. Calls must not overlap. */
   async check(): Promise<void> {
-    const { line, peers, isMovable } = this;
+    const { connection, peers, isMovable } = this;
     const { indexUrls, redisUrls } = this.servers;
     const beganMs = performance.now();
     if (isMovable) await this.readEpoch();
     const answers = await this.probe();
     if (this.attached !== this.epoch) await this.follow(answers);
     const hasMajority = redisUrls.filter((url) => answers.has(url)).length > redisUrls.length / 2;
-    const hasIndex = this.attached === this.epoch && answers.has(line.url);
+    const hasIndex = this.attached === this.epoch && answers.has(connection.url);
     // A server that has restarted empty keeps the index, and replicas that start must find it.
-    if (hasIndex && this.epoch && answers.get(line.url) === null) await this.activate(line.url, true);
+    if (hasIndex && this.epoch && answers.get(connection.url) === null) await this.activate(connection.url, true);
     this.isConnected = hasIndex && hasMajority;
     if (this.isConnected) {
       this.loss = undefined;
       this.isCutOff = false;
-      line.expectsRecovery = isMovable;
+      connection.expectsRecovery = isMovable;
       await peers.setConnected(true).catch(ignoreRefusal);
       const [first = ""] = indexUrls;
-      if (line.url !== first && answers.has(first) && (await peers.summary()).isAnyOld) await this.moveTo([first]);
+      if (connection.url !== first && answers.has(first) && (await peers.summary()).isAnyOld)
+        await this.moveTo([first]);
       return;
     }
-    line.expectsRecovery &&= hasMajority;
+    connection.expectsRecovery &&= hasMajority;
     await peers.setConnected(false);
     const { connectedMs, isAnyOld } = await peers.summary();
     this.loss ??= { sinceMs: beganMs, connectedMs };
@@ -102,8 +103,8 @@ export class Placement {
     const targets = indexUrls.slice(0, isAnyOld ? 1 : undefined).filter((url) => answers.has(url));
     // A replica that has died together with the server leaves its mark, but no later heartbeat.
     this.isCutOff = connectedMs > this.loss.connectedMs && awayMs >= CUT_OFF_AFTER_MS;
-    line.expectsRecovery = isMovable && hasMajority && targets.length > 0 && !this.isCutOff;
-    if (line.expectsRecovery && connectedMs === 0 && awayMs >= MOVE_AFTER_MS) await this.moveTo(targets);
+    connection.expectsRecovery = isMovable && hasMajority && targets.length > 0 && !this.isCutOff;
+    if (connection.expectsRecovery && connectedMs === 0 && awayMs >= MOVE_AFTER_MS) await this.moveTo(targets);
   }
 
   private async readEpoch(): Promise<void> {
@@ -112,7 +113,7 @@ export class Placement {
     if (epoch < this.epoch) await this.peers.publish(this.epoch);
     if (epoch <= this.epoch) return;
     this.epoch = epoch;
-    this.line.detach();
+    this.connection.detach();
   }
 
   /** The servers that answer, each with what it has for the newest epoch. */
@@ -121,7 +122,7 @@ export class Placement {
     const answers = new Map<string, string | null>();
     const ask = async (url: string): Promise<void> => {
       try {
-        answers.set(url, await this.servers.clientOf(url).hget(this.line.key("placement"), this.epoch));
+        answers.set(url, await this.servers.clientOf(url).hget(this.connection.key("placement"), this.epoch));
         this.failing.delete(url);
       } catch {
         this.failing.add(url);
@@ -139,7 +140,7 @@ export class Placement {
     if (this.epoch && !(await this.activate(url, this.hasUsedIndex || answers.get(url) !== ACTIVE))) return;
     // The other replicas follow within this time, and each would make a rebuild begin again.
     if (this.hasUsedIndex) await pause(CHECK_MS);
-    this.line.attach(url);
+    this.connection.attach(url);
     this.attached = this.epoch;
     if (this.hasUsedIndex) this.onMoved(url);
     this.hasUsedIndex = true;
@@ -147,7 +148,7 @@ export class Placement {
 
   /** False when the server has failed meanwhile. */
   private async activate(url: string, invalidates: boolean): Promise<boolean> {
-    const { key } = this.line;
+    const { key } = this.connection;
     const redis = this.servers.clientOf(url);
     try {
       // Without its claim, a rebuild that is under way cannot end.
@@ -165,7 +166,7 @@ export class Placement {
     const epoch = `index.${String(number).padStart(10, "0")}.${randomBytes(8).toString("hex")}`;
     for (const url of targets.filter((each) => !this.servers.evicts(each))) {
       const [chosen] = await Promise.allSettled([
-        this.servers.clientOf(url).hset(this.line.key("placement"), epoch, CHOSEN),
+        this.servers.clientOf(url).hset(this.connection.key("placement"), epoch, CHOSEN),
       ]);
       if (chosen.status === "rejected") continue;
       if ((await this.peers.epoch()) === this.epoch) await this.peers.publish(epoch);

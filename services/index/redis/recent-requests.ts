@@ -5,7 +5,7 @@ const ANSWER_MS_MAX = 100;
 const UUID_7 = /^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 
 /** The time with which a UUID of version 7 begins (RFC 9562); undefined for any other id. */
-export const stampOf = (requestId: string): number | undefined =>
+export const uuidTimeOf = (requestId: string): number | undefined =>
   UUID_7.test(requestId) ? Number.parseInt(requestId.slice(0, 8) + requestId.slice(9, 13), 16) : undefined;
 
 /**
@@ -30,13 +30,13 @@ export class RecentRequests {
   /** Notes the id of an operation that may commit, or has. */
   add(requestId: string): void {
     if (!UUID_7.test(requestId) || this.young.add(requestId).size < GENERATION) return;
-    for (const dropped of this.old) this.horizon = Math.max(this.horizon, stampOf(dropped) as number);
+    for (const dropped of this.old) this.horizon = Math.max(this.horizon, uuidTimeOf(dropped) as number);
     [this.old, this.young] = [this.young, new Set()];
   }
 
   /** Holds for a path up to this replica's last change of it. The stage `backup` searches the changes since. */
   isNew(requestId: string): boolean {
-    const isAbove = (stampOf(requestId) ?? 0) > this.horizon;
+    const isAbove = (uuidTimeOf(requestId) ?? 0) > this.horizon;
     const isCurrent = performance.now() - this.answeredMs < ANSWER_MS_MAX;
     return isAbove && isCurrent && !this.young.has(requestId) && !this.old.has(requestId);
   }

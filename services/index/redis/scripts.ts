@@ -22,7 +22,7 @@ export const script = (text: string): Script => ({ text, sha1: createHash("sha1"
  * An index that version 0.1.0 has written counts as incomplete, because its request ids are in other keys. Its `ready`
  * does not end in `/2`, or version 0.2.0 has noted it in `counts.older` and has not made up for it in `counts.complete`.
  */
-export const LOOK = `
+export const READY_CHECK = `
 local P = KEYS[1]
 local function look()
   local ready, found = redis.call('GET', P .. 'ready'), redis.call('HGETALL', P .. 'counts')
@@ -83,10 +83,10 @@ local function chunkOf(revision, path) return string.format('%.0f ', math.floor(
 /**
  * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
  * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
- * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `Coverage`). A packed operation
+ * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `IndexCoverage`). A packed operation
  * comes as hexadecimal digits.
  */
-export const LOOK_UP = script(`${LOOK}
+export const LOOK_UP = script(`${READY_CHECK}
 local ready, requests, counts = look()
 local found = { ready }
 for at, key in ipairs(ARGV) do
@@ -105,11 +105,11 @@ found[#ARGV + 3] = counts.covered and string.format('%.0f', counts.covered) or f
 return found`);
 
 /** Returns `ready`, or nothing while the index is missing or incomplete. */
-export const READY = script(`${LOOK}
+export const READY = script(`${READY_CHECK}
 return (look())`);
 
 /** ARGV is a range of paths in byte order, and how many to return at most. Returns nothing when some may be missing. */
-export const PATHS = script(`${LOOK}
+export const PATHS = script(`${READY_CHECK}
 return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])`);
 
 /**
@@ -128,7 +128,7 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
  * - Fewer batches than expected show that Redis has lost some. Then the watermark stays until they are indexed again.
  * - A path that was forgotten begins again with revision 1, which then takes the place of a head that was left over.
  */
-export const ANNOUNCE = script(`${LOOK}${SWEEP}${BOUNDS}
+export const ANNOUNCE = script(`${READY_CHECK}${SWEEP}${BOUNDS}
 local keptMax, incarnation = tonumber(ARGV[1]), ARGV[2]
 local ready, _, counts = look()
 local function count(name, added, sizeOf)

@@ -6,7 +6,7 @@ import { listed } from "./files.js";
 const SHARD = /^[0-9a-f]{2}$/;
 const HASH = /^[0-9a-f]{40}/;
 
-export type BatonLayout = 2 | 3;
+export type BatonFormat = 2 | 3;
 
 /** The names that a path has below `batons/`. */
 export interface PathBatons {
@@ -15,7 +15,7 @@ export interface PathBatons {
   readonly newest: Baton | undefined;
 }
 
-async function* directories(volume: Volume): AsyncGenerator<{ name: string; leaf: string; layout: BatonLayout }> {
+async function* directories(volume: Volume): AsyncGenerator<{ name: string; leaf: string; layout: BatonFormat }> {
   for (const shard of (await listed(volume, "batons")).filter((name) => SHARD.test(name)))
     for (const leaf of await listed(volume, `batons/${shard}`))
       if (SHARD.test(leaf) || HASH.test(leaf))
@@ -23,14 +23,14 @@ async function* directories(volume: Volume): AsyncGenerator<{ name: string; leaf
 }
 
 /** Both while an upgrade has not removed the old batons yet. */
-export async function batonLayouts(volume: Volume): Promise<Set<BatonLayout>> {
-  const layouts = new Set<BatonLayout>();
+export async function batonLayouts(volume: Volume): Promise<Set<BatonFormat>> {
+  const layouts = new Set<BatonFormat>();
   for await (const { layout } of directories(volume)) layouts.add(layout);
   return layouts;
 }
 
 /** All batons of one layout. No replica runs, so a listing misses none. */
-export async function surveyBatons(volume: Volume, wanted: BatonLayout): Promise<Map<PathHash, PathBatons>> {
+export async function surveyBatons(volume: Volume, wanted: BatonFormat): Promise<Map<PathHash, PathBatons>> {
   const batons = new Map<PathHash, PathBatons>();
   for await (const { name, leaf, layout } of directories(volume)) {
     if (layout !== wanted) continue;

@@ -10,7 +10,7 @@ import { renameOnce } from "../../volume/repeats.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";
 import { counted, type Report } from "./report.js";
-import type { Survey } from "./survey.js";
+import type { HistorySurvey } from "./survey.js";
 
 /** So many paths are named in a line of the report. */
 const NAMED_MAX = 5;
@@ -21,7 +21,7 @@ export class BatonRepair {
 
   private constructor(
     private readonly volume: Volume,
-    private readonly survey: Survey,
+    private readonly survey: HistorySurvey,
     private readonly closed: ReadonlySet<string>,
   ) {
     const isCold = hasColdPaths(survey.manifest);
@@ -32,12 +32,12 @@ export class BatonRepair {
     }
   }
 
-  static async plan(volume: Volume, survey: Survey): Promise<BatonRepair> {
+  static async plan(volume: Volume, survey: HistorySurvey): Promise<BatonRepair> {
     return new BatonRepair(volume, survey, new Set(await listed(volume, "closed")));
   }
 
-  /** `mendLost` makes the batons of hot paths that are missing, as a replica does. */
-  async run(report: Report, mendLost: () => Promise<unknown>): Promise<void> {
+  /** `repairLost` makes the batons of hot paths that are missing, as a replica does. */
+  async run(report: Report, repairLost: () => Promise<unknown>): Promise<void> {
     const { volume, survey, paths } = this;
     const isCold = hasColdPaths(survey.manifest);
     // Such a `.born` would keep its path from ever getting a baton.
@@ -60,7 +60,7 @@ export class BatonRepair {
             if (!file.endsWith(".born")) await keepFound(volume, file);
           if (!isCold) await remakeOldBaton(volume, survey, path, (baton) => this.isClosed(baton));
         }
-        if (isCold) await mendLost();
+        if (isCold) await repairLost();
       },
     );
   }

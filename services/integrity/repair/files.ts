@@ -1,16 +1,16 @@
 /** Looks at a volume of which anything may be missing or unreadable. */
 import { readWhole } from "../../volume/stale-names.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { GONE, isUnreadable } from "../verify/scope.js";
+import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";
 
 /** The names in a directory below `.safefile/`, sorted; none if it is missing. */
 export const listed = async (volume: Volume, directory: string): Promise<string[]> =>
-  ((await unless(GONE, volume.list(volume.control(directory)))) ?? []).sort();
+  ((await unless(GONE_OR_STALE, volume.list(volume.control(directory)))) ?? []).sort();
 
 /** Undefined for a file that is missing. One on a bad sector counts as empty. */
 export async function readAll(volume: Volume, name: string): Promise<Buffer | undefined> {
   try {
-    return await unless(GONE, readWhole(volume, volume.control(name)));
+    return await unless(GONE_OR_STALE, readWhole(volume, volume.control(name)));
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     return Buffer.alloc(0);

@@ -1,12 +1,13 @@
 /** Makes `.safefile/format` again, from what the other files show. */
 import { ulid } from "ulid";
-import type { State } from "../../mirror/state.js";
+import type { MirrorState } from "../../mirror/state.js";
 import { isIncarnationId } from "../../model/operation.js";
 import { featuresOf } from "../../old-formats/features.js";
 import {
   checkFormat,
   EXACT_TREES,
   FEATURES,
+  FORMAT_VERSION,
   type Format,
   FormatDamagedError,
   FormatError,
@@ -14,7 +15,6 @@ import {
   PATH_ORDER,
   SPREAD_STAGING,
   UPGRADED,
-  VERSION,
   writeFormat,
 } from "../../storage/protocol/format.js";
 import { keepFound } from "../../storage/protocol/found.js";
@@ -30,11 +30,11 @@ import { RepairRefusedError, type Report } from "./report.js";
 const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
 
 /** Returns the format that the volume has afterwards. Throws RepairRefusedError for a volume of a newer version. */
-export async function mendFormat(
+export async function repairFormat(
   volume: Volume,
   manifests: ManifestSurvey,
   report: Report,
-  mirrored?: State,
+  mirrored?: MirrorState,
 ): Promise<Format> {
   const text = (await readAll(volume, "format"))?.toString();
   const known = await formatsKnown(volume);
@@ -43,13 +43,13 @@ export async function mendFormat(
   const needed = new Set(manifests.sound.flatMap(({ manifest }) => featuresOf(manifest)));
   if ((await packFiles(volume)).some(({ isInPathOrder }) => isInPathOrder)) needed.add(PATH_ORDER);
   const lacking = [...needed].find((feature) => !stated?.features.includes(feature));
-  const most = Math.max(least, ...known, known.length ? 0 : VERSION);
+  const most = Math.max(least, ...known, known.length ? 0 : FORMAT_VERSION);
   if (stated && !lacking && stated.version >= least && stated.version <= most) return stated;
   const isUpgraded = (await listed(volume, ".")).includes("starts");
   const isOlder =
     manifests.sound.length > 0 || (known.length > 0 && Math.max(...known) < 3) || (await batonLayouts(volume)).has(2);
   // In doubt the newest format, since an older version would misread its files.
-  const version = isOlder ? least : VERSION;
+  const version = isOlder ? least : FORMAT_VERSION;
   const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
   // Likewise with this feature, of which only the manifest that counts proves that it has not begun.
   if (version >= 3 && !manifests.current) needed.add(EXACT_TREES);
@@ -68,7 +68,7 @@ export async function mendFormat(
 }
 
 /** Packs keep the id that the volume had when they were written. If the mirror lists the newest, its id counts. */
-async function idLeft(volume: Volume, mirrored: State | undefined): Promise<string | undefined> {
+async function idLeft(volume: Volume, mirrored: MirrorState | undefined): Promise<string | undefined> {
   const pack = (await packFiles(volume)).find(({ volumeId }) => volumeId);
   const isMirrored = !pack || mirrored?.manifest.packs.some(({ name }) => name === pack.name);
   return isMirrored ? mirrored?.format.volumeId : pack.volumeId;
@@ -82,7 +82,7 @@ function parsed(text: string, known: readonly number[]): Format | undefined {
     if (error instanceof FormatDamagedError) return undefined;
     if (!(error instanceof FormatError)) throw error;
     const { version, features } = JSON.parse(text) as Format;
-    const isNewer = version > VERSION && (known.length === 0 || known.some((each) => each > VERSION));
+    const isNewer = version > FORMAT_VERSION && (known.length === 0 || known.some((each) => each > FORMAT_VERSION));
     const hasNewFeature = features.some((feature) => !FEATURES.some((own) => differences(own, feature) <= 1));
     if (isNewer || hasNewFeature) throw new RepairRefusedError(error.message, { cause: error });
     return undefined;

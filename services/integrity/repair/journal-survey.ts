@@ -6,7 +6,7 @@ import type { PathChange } from "../../model/record.js";
 import type { Mark } from "../../storage/journal/position.js";
 import type { Volume } from "../../volume/volume.js";
 import { type Hole, JournalScan, journalsOf } from "../verify/journal-scan.js";
-import type { Borrower } from "./pack-survey.js";
+import type { Dependent } from "./pack-survey.js";
 
 export interface JournaledObject {
   readonly revision: number;
@@ -21,11 +21,11 @@ export interface Journaled extends Pick<PathChange, "path" | "epoch" | "revision
   /** Of its record in the journal. */
   readonly sequence: number;
   readonly objects: readonly JournaledObject[];
-  readonly loans: readonly Borrower[];
+  readonly deltas: readonly Dependent[];
 }
 
 /** A sound record: that of an operation, or an abort. */
-export interface Entry {
+export interface JournalEntry {
   readonly next: Mark;
   readonly changes: readonly Journaled[];
   readonly aborts?: OperationId;
@@ -33,7 +33,7 @@ export interface Entry {
 
 /** All sound records of all journals, whether they are packed or not. */
 export class JournalSurvey {
-  readonly journals = new Map<IncarnationId, { entries: Entry[]; holes: readonly Hole[] }>();
+  readonly journals = new Map<IncarnationId, { entries: JournalEntry[]; holes: readonly Hole[] }>();
   readonly aborted = new Set<OperationId>();
   readonly operations = new Set<OperationId>();
   private readonly byPath = new Map<FilePath, Journaled[]>();
@@ -41,24 +41,24 @@ export class JournalSurvey {
   static async read(volume: Volume, recordBytesMax: number): Promise<JournalSurvey> {
     const survey = new JournalSurvey();
     const scope = { volume, recordBytesMax, manifest: async () => EMPTY, read: async () => undefined };
-    const carriers = new Map<OperationId, OperationId>();
+    const leaders = new Map<OperationId, OperationId>();
     for (const incarnation of await journalsOf(volume)) {
       const scan = new JournalScan(scope, incarnation);
-      const entries: Entry[] = [];
+      const entries: JournalEntry[] = [];
       for await (const scanned of scan.all())
         if (scanned.type === "abort") {
           survey.aborted.add(scanned.operation);
           entries.push({ next: scanned.next, changes: [], aborts: scanned.operation });
         } else {
-          const { operation, changes, carrier } = scanned.record;
-          if (carrier) carriers.set(operation, carrier);
+          const { operation, changes, leader } = scanned.record;
+          if (leader) leaders.set(operation, leader);
           survey.operations.add(operation);
           const noted = changes.map((change) => survey.note(operation, scanned.sequence, change));
           entries.push({ next: scanned.next, changes: noted });
         }
       survey.journals.set(incarnation, { entries, holes: scan.holes });
     }
-    for (const [rider, carrier] of carriers) if (survey.aborted.has(carrier)) survey.aborted.add(rider);
+    for (const [follower, leader] of leaders) if (survey.aborted.has(leader)) survey.aborted.add(follower);
     return survey;
   }
 
@@ -74,15 +74,15 @@ export class JournalSurvey {
   private note(operation: OperationId, sequence: number, change: PathChange): Journaled {
     const { path, epoch, revision, baseRevision, baseOperation } = change;
     const objects: JournaledObject[] = [];
-    const loans: Borrower[] = [];
+    const deltas: Dependent[] = [];
     for (const held of heldBy(change)) {
       const { body, sizeBytes } = held.content;
       // A copy, because a decoded record points into the buffer that was read.
       const sha256 = new Uint8Array(held.content.sha256);
       if ("object" in body) objects.push({ revision: held.revision, object: body.object, sizeBytes, sha256 });
-      if ("own" in body) loans.push({ path, revision: held.revision, lender: body.loan.lender });
+      if ("own" in body) deltas.push({ path, revision: held.revision, deltaBase: body.delta.deltaBase });
     }
-    const noted = { operation, sequence, path, epoch, revision, baseRevision, baseOperation, objects, loans };
+    const noted = { operation, sequence, path, epoch, revision, baseRevision, baseOperation, objects, deltas };
     if (!this.byPath.get(path)?.push(noted)) this.byPath.set(path, [noted]);
     return noted;
   }

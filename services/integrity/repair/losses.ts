@@ -7,40 +7,40 @@ import type { PackedHead } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { digestOf, objectNameOf } from "../../storage/objects/store.js";
 import { type EntryType, unless, type Volume } from "../../volume/volume.js";
-import { GONE, isUnreadable } from "../verify/scope.js";
+import { GONE_OR_STALE, isUnreadable } from "../verify/scope.js";
 import type { Journaled, JournaledObject } from "./journal-survey.js";
 import { united, without } from "./ranges.js";
 import type { Report } from "./report.js";
-import type { Survey } from "./survey.js";
+import type { HistorySurvey } from "./survey.js";
 
 const NO_RECORD = "no sound record is left";
 
-export class Losses {
+export class RepairLosses {
   constructor(
     private readonly volume: Volume,
-    private readonly survey: Survey,
+    private readonly survey: HistorySurvey,
     /** The heads that the tables name and the packs lack. */
     private readonly tabled: ReadonlyMap<FilePath, PackedHead>,
     private readonly report: Report,
   ) {}
 
-  async tell(readsContents: boolean): Promise<void> {
+  async reportAll(readsContents: boolean): Promise<void> {
     const { survey, report } = this;
-    this.tellHoles();
+    this.reportHoles();
     const nameless = new Map(survey.batons);
     for (const path of [...new Set([...survey.paths, ...this.tabled.keys()])].sort()) {
       nameless.delete(pathHash(path));
-      this.tellRecords(path);
-      if (readsContents) await this.tellObjects(path);
+      this.reportRecords(path);
+      if (readsContents) await this.reportObjects(path);
     }
     for (const { path, revision, pack } of survey.packs.unreadable)
       report.loseRevisions(path, revision, revision, `its content does not read from the pack ${pack}`);
     for (const [hash, { newest }] of nameless) if (!newest || newest.last === NO_OPERATION) nameless.delete(hash);
-    if (nameless.size > 0) await this.tellNameless(new Set(nameless.keys()));
-    this.tellBorrowers();
+    if (nameless.size > 0) await this.reportNameless(new Set(nameless.keys()));
+    this.reportDependents();
   }
 
-  private tellHoles(): void {
+  private reportHoles(): void {
     for (const [incarnation, { holes }] of this.survey.journals.journals) {
       const mark = this.survey.manifest.journals[incarnation];
       for (const { sequence, last } of mark?.isOver ? [] : holes) {
@@ -51,7 +51,7 @@ export class Losses {
     }
   }
 
-  private tellRecords(path: FilePath): void {
+  private reportRecords(path: FilePath): void {
     const { survey, report } = this;
     const changes = survey.unpackedOf(path);
     const had = united([
@@ -78,7 +78,7 @@ export class Losses {
     return this.survey.unpackedOf(path).filter(({ operation }) => !this.survey.isAborted(operation));
   }
 
-  private async tellObjects(path: FilePath): Promise<void> {
+  private async reportObjects(path: FilePath): Promise<void> {
     for (const each of this.committedOf(path).flatMap(({ objects }) => objects))
       if (!(await this.reads(each)))
         this.report.loseRevisions(
@@ -92,7 +92,7 @@ export class Losses {
   private async reads({ object, sizeBytes, sha256 }: JournaledObject): Promise<boolean> {
     const { volume } = this;
     try {
-      await using handle = await unless(GONE, volume.openRead(volume.control(objectNameOf(object))));
+      await using handle = await unless(GONE_OR_STALE, volume.openRead(volume.control(objectNameOf(object))));
       return (
         (await handle?.stat())?.sizeBytes === sizeBytes &&
         !!handle &&
@@ -105,29 +105,34 @@ export class Losses {
   }
 
   /** A loss reaches the revisions that borrow from a lost one, and those that borrow from these. */
-  private tellBorrowers(): void {
+  private reportDependents(): void {
     const { survey, report } = this;
     if (report.losses.length === 0) return;
     const journaled = [...survey.journals.paths].flatMap((path) =>
-      this.committedOf(path).flatMap(({ loans }) => loans),
+      this.committedOf(path).flatMap(({ deltas }) => deltas),
     );
-    const byLender = Map.groupBy([...survey.packs.loans, ...journaled], ({ lender }): string => lender.path);
-    const told = new Set(report.losses.map(({ revisions }) => `${revisions?.first} ${revisions?.path}`));
+    const byDeltaBase = Map.groupBy([...survey.packs.deltas, ...journaled], ({ deltaBase }): string => deltaBase.path);
+    const reported = new Set(report.losses.map(({ revisions }) => `${revisions?.first} ${revisions?.path}`));
     // The list grows meanwhile.
     for (const { revisions: lost } of report.losses)
-      for (const { path, revision, lender } of (lost && byLender.get(lost.path)) ?? []) {
-        if (!lost || lender.revision < lost.first || lender.revision > lost.last || told.has(`${revision} ${path}`))
+      for (const { path, revision, deltaBase } of (lost && byDeltaBase.get(lost.path)) ?? []) {
+        if (
+          !lost ||
+          deltaBase.revision < lost.first ||
+          deltaBase.revision > lost.last ||
+          reported.has(`${revision} ${path}`)
+        )
           continue;
-        told.add(`${revision} ${path}`);
-        const why = `it has bytes of revision ${lender.revision} of ${JSON.stringify(lender.path)}`;
+        reported.add(`${revision} ${path}`);
+        const why = `it has bytes of revision ${deltaBase.revision} of ${JSON.stringify(deltaBase.path)}`;
         report.loseRevisions(path, revision, revision, why);
       }
   }
 
   /** A baton has only the hash of its path. The live tree may have the name. */
-  private async tellNameless(hashes: Set<PathHash>): Promise<void> {
+  private async reportNameless(hashes: Set<PathHash>): Promise<void> {
     const list = async ({ path }: { path: string; type: EntryType }) => {
-      const entries = (await unless([...GONE, "EACCES"], this.volume.listLive(path as FilePath))) ?? [];
+      const entries = (await unless([...GONE_OR_STALE, "EACCES"], this.volume.listLive(path as FilePath))) ?? [];
       return entries.map(({ name, type }) => ({ path: path === "" ? name : `${path}/${name}`, type }));
     };
     for await (const [{ path }] of walk({ path: "", type: "directory" }, list)) {

@@ -1,6 +1,6 @@
 /** Tells from the workplaces of large transactions what claims a lost manifest had. */
 
-import { type Phase, TREES, workplaceOf } from "../../history/claims/workplace.js";
+import { type PlanPhase, TREES, workDirOf } from "../../history/claims/work-dir.js";
 import type { Manifest } from "../../history/manifest/manifest.js";
 import { isPackOf, type Pages, type TreeClaim } from "../../history/manifest/tree-claim.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
@@ -25,7 +25,7 @@ export async function lostClaims(
 ): Promise<LostClaims> {
   const found: LostClaims = { committed: [], undecided: [] };
   for (const operation of (await listed(volume, TREES)).filter(isOperationId)) {
-    const names = await listed(volume, workplaceOf(operation));
+    const names = await listed(volume, workDirOf(operation));
     const claim = older.find((each) => each.operation === operation);
     if (claim?.state === "committed") found.committed.push(claim);
     else if (!packs.some(({ name }) => isPackOf(operation, name))) continue;
@@ -38,7 +38,7 @@ export async function lostClaims(
 }
 
 function pagesIn(names: readonly string[]): Pages {
-  const count = (phase: Phase): number =>
+  const count = (phase: PlanPhase): number =>
     Math.max(0, ...names.flatMap((name) => (name.startsWith(`${phase}.`) ? Number(name.split(".")[1]) + 1 : [])));
   return { clear: count("clear"), put: count("put"), gone: count("gone"), rights: count("rights") };
 }

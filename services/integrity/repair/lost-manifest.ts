@@ -1,6 +1,6 @@
 /** Makes a manifest count again: the one that did, or a new one from what is left. */
 
-import { keepObjects } from "../../history/compaction/remains.js";
+import { keepObjects } from "../../history/compaction/quarantine.js";
 import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
@@ -69,7 +69,7 @@ export class ManifestRepair {
   async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
     const { volume, manifest, findings } = this;
     if (!manifest) return;
-    this.tellLosses(report);
+    this.reportLosses(report);
     for (const { name, file } of findings.packs.returning)
       await report.step(`bring the pack ${name} back from ${shownName(this.volume, file)}`, async () => {
         await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
@@ -77,7 +77,8 @@ export class ManifestRepair {
         await renameOnce(volume, volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
         await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
       });
-    if (!this.isRebuilt) return await this.mendCurrent(findings.manifests.current as SoundManifest, manifests, report);
+    if (!this.isRebuilt)
+      return await this.repairCurrent(findings.manifests.current as SoundManifest, manifests, report);
     const { spare, locked, forgotten } = findings.packs;
     // Before the manifest, under which a sweep would judge them.
     for (const { name, file } of spare) {
@@ -112,7 +113,7 @@ export class ManifestRepair {
     );
   }
 
-  private async mendCurrent({ name, files }: SoundManifest, manifests: Manifests, report: Report): Promise<void> {
+  private async repairCurrent({ name, files }: SoundManifest, manifests: Manifests, report: Report): Promise<void> {
     const { volume } = this;
     const { batons } = this.findings.manifests;
     if (batons.join() !== name)
@@ -124,7 +125,7 @@ export class ManifestRepair {
       await report.step("write the manifest again, one of whose copies is damaged or missing", () => manifests.check());
   }
 
-  private tellLosses(report: Report): void {
+  private reportLosses(report: Report): void {
     const { manifests, packs } = this.findings;
     const locked = new Set(packs.locked.map(({ name }) => name));
     for (const name of locked) report.lose(`all revisions in the pack ${name}, whose key is given up`);

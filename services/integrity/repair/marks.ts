@@ -3,7 +3,7 @@
 import type { Manifest, PackedJournal } from "../../history/manifest/manifest.js";
 import { type IncarnationId, partsOf } from "../../model/operation.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
-import type { Entry, JournalSurvey } from "./journal-survey.js";
+import type { JournalEntry, JournalSurvey } from "./journal-survey.js";
 import type { PackSurvey } from "./pack-survey.js";
 import { overlaps } from "./ranges.js";
 
@@ -21,9 +21,10 @@ export function marksOf(
   const packedUpTo = new Map<string, number>();
   for (const [incarnation, { record }] of packs.listed.flatMap(({ spans }) => Object.entries(spans)))
     packedUpTo.set(incarnation, Math.max(record, packedUpTo.get(incarnation) ?? 0));
-  const isCovered = ({ changes }: Entry): boolean =>
+  const isCovered = ({ changes }: JournalEntry): boolean =>
     changes.some(({ path, revision }) => overlaps({ first: revision, last: revision }, packs.rangesOf(path)));
-  const isAborted = ({ changes }: Entry): boolean => changes.every(({ operation }) => survey.aborted.has(operation));
+  const isAborted = ({ changes }: JournalEntry): boolean =>
+    changes.every(({ operation }) => survey.aborted.has(operation));
   const names = new Set([...packedUpTo.keys(), ...Object.keys(older), ...survey.journals.keys()]);
   for (const incarnation of names as Set<IncarnationId>) {
     const { entries = [] } = survey.journals.get(incarnation) ?? {};
@@ -41,13 +42,13 @@ export function marksOf(
     const foreignAborts = [...new Set([...(before?.foreignAborts ?? []), ...aborts])];
     // The sweep would remove the objects of a journal that is over, and this one may be lost and not packed.
     const isOver = before?.isOver === true || !(survey.journals.has(incarnation) || withObjects.has(incarnation));
-    journals[incarnation] = { at: placeOf(entries, sequence, before?.at), isOver, foreignAborts };
+    journals[incarnation] = { at: positionOf(entries, sequence, before?.at), isOver, foreignAborts };
   }
   return journals;
 }
 
 /** Where reading goes on after record `sequence`. */
-function placeOf(entries: readonly Entry[], sequence: number, older: Mark | undefined): Mark {
+function positionOf(entries: readonly JournalEntry[], sequence: number, older: Mark | undefined): Mark {
   const [first] = entries;
   // Segments go only when they are packed. Each begins with a record of its own, so the first that is left tells.
   if (first && first.next.sequence > sequence && first.next.segment > (older?.segment ?? 1) && sequence > 0)

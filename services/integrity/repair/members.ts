@@ -8,7 +8,7 @@ import { counted, type Report } from "./report.js";
 /** Names an incarnation that has left anything to resolve. */
 const TRACES = ["journal", "staging", "committed"];
 
-export async function mendMembers(volume: Volume, report: Report): Promise<void> {
+export async function repairMembers(volume: Volume, report: Report): Promise<void> {
   const known = new Set<string>();
   for (const directory of ["closed", ...MEMBER_DIRECTORIES])
     for (const name of await listed(volume, directory)) known.add(name);

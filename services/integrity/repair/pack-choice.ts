@@ -8,13 +8,13 @@ import { markerOf } from "../../history/writers/tentative.js";
 import { listed as namesIn } from "./files.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import type { ManifestSurvey } from "./manifest-survey.js";
-import { isInPlace, type PackPlace, packFiles } from "./pack-files.js";
+import { isInPlace, type PackCopy, packFiles } from "./pack-files.js";
 import { PackReading, PackSurvey } from "./pack-survey.js";
 import { overlaps, without } from "./ranges.js";
 import { counted, RepairRefusedError } from "./report.js";
 import { forgottenIn } from "./table-survey.js";
 
-export interface PackOptions {
+export interface PackChoiceOptions {
   readonly readsContents: boolean;
   /** Whether to go on without the packs whose key is not given. */
   readonly givesUpKeys?: boolean;
@@ -23,21 +23,21 @@ export interface PackOptions {
 export interface PackChoice {
   readonly survey: PackSurvey;
   /** Those that count, and that the current manifest does not list. */
-  readonly adopted: PackPlace[];
+  readonly adopted: PackCopy[];
   /** Those that count, and lie in `found/`. */
-  readonly returning: PackPlace[];
+  readonly returning: PackCopy[];
   /** Those of the current manifest that are nowhere. */
   readonly missing: ListedPack[];
   /** Those that have a key which is not given. */
-  readonly locked: PackPlace[];
+  readonly locked: PackCopy[];
   /** Those that have revisions which nothing else has, but also some that another pack has (H2). */
-  readonly conflicting: PackPlace[];
+  readonly conflicting: PackCopy[];
   /** Damaged ones that may have counted, and of which nothing new reads. */
-  readonly unread: PackPlace[];
+  readonly unread: PackCopy[];
   /** Those that do not count, because all that only they have is of forgotten paths. */
-  readonly forgotten: PackPlace[];
+  readonly forgotten: PackCopy[];
   /** Those in `history/packs/` that do not count. */
-  readonly spare: PackPlace[];
+  readonly spare: PackCopy[];
 }
 
 /**
@@ -48,12 +48,12 @@ export async function choosePacks(
   packs: Packs,
   { current, sound }: ManifestSurvey,
   journals: JournalSurvey,
-  { readsContents, givesUpKeys = false }: PackOptions,
+  { readsContents, givesUpKeys = false }: PackChoiceOptions,
 ): Promise<PackChoice> {
-  const places = await packFiles(packs.volume);
-  const isLocked = ({ keyId }: PackPlace): boolean => keyId !== undefined && !packs.keys.some(({ id }) => id === keyId);
+  const packCopies = await packFiles(packs.volume);
+  const isLocked = ({ keyId }: PackCopy): boolean => keyId !== undefined && !packs.keys.some(({ id }) => id === keyId);
   const listed = new Set(current?.manifest.packs.map(({ name }) => name));
-  const locked = places.filter((each) => isLocked(each) && isInPlace(each) && (!current || listed.has(each.name)));
+  const locked = packCopies.filter((each) => isLocked(each) && isInPlace(each) && (!current || listed.has(each.name)));
   if (locked.length > 0 && !givesUpKeys) throw lockedError(locked);
   const survey = new PackSurvey();
   const choice: PackChoice = {
@@ -70,12 +70,12 @@ export async function choosePacks(
   const entries = new Map(
     sound.toReversed().flatMap(({ manifest }) => manifest.packs.map((each) => [each.name, each])),
   );
-  const read = (place: PackPlace) =>
-    PackReading.of(packs, place, entries.get(place.name), readsContents).catch((error: unknown) => {
+  const read = (copy: PackCopy) =>
+    PackReading.of(packs, copy, entries.get(copy.name), readsContents).catch((error: unknown) => {
       throw error instanceof PackRefusedError ? new RepairRefusedError(error.message, { cause: error }) : error;
     });
   const byName = Map.groupBy(
-    places.filter((each) => !isLocked(each)),
+    packCopies.filter((each) => !isLocked(each)),
     ({ name }) => name,
   );
   const take = (reading: PackReading): void => {
@@ -133,17 +133,17 @@ function isOvertaken({ paths }: PackReading, { journals }: JournalSurvey): boole
 }
 
 /** Of the files with one name, the first that is sound, or else the one in `history/packs/`. */
-async function bestOf(copies: readonly PackPlace[], read: (place: PackPlace) => Promise<PackReading>) {
+async function bestOf(copies: readonly PackCopy[], read: (copy: PackCopy) => Promise<PackReading>) {
   let first: PackReading | undefined;
-  for (const place of copies.toSorted((left, right) => Number(isInPlace(right)) - Number(isInPlace(left)))) {
-    const reading = await read(place);
+  for (const copy of copies.toSorted((left, right) => Number(isInPlace(right)) - Number(isInPlace(left)))) {
+    const reading = await read(copy);
     if (!reading.isDamaged) return reading;
     first ??= reading;
   }
   return first;
 }
 
-const lockedError = (locked: readonly PackPlace[]): RepairRefusedError =>
+const lockedError = (locked: readonly PackCopy[]): RepairRefusedError =>
   new RepairRefusedError(
     `the key of ${counted(locked.length, "pack")}, such as ${locked[0]?.name}, is not given. Set packKeyFile to a file with all keys that the volume has used. Only if a key is gone for good, add --give-up-keys, which gives up the revisions in its packs`,
   );

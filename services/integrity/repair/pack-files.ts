@@ -11,7 +11,7 @@ import { listed } from "./files.js";
 const PACK = /(?:^|history\.packs\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+(?:\.[0-9]+\.[0-9]+)?)$/;
 
 /** A file that is named as a pack. */
-export interface PackPlace {
+export interface PackCopy {
   /** The name that a manifest has for it. */
   readonly name: string;
   /** Below `.safefile/`. */
@@ -23,11 +23,11 @@ export interface PackPlace {
   readonly isInPathOrder: boolean;
 }
 
-export const isInPlace = ({ name, file }: PackPlace): boolean => file === `${PACKS_DIRECTORY}/${name}`;
+export const isInPlace = ({ name, file }: PackCopy): boolean => file === `${PACKS_DIRECTORY}/${name}`;
 
 /** The packs in `history/packs/` and in `found/`, the newest generation first, and the larger one of a generation. */
-export async function packFiles(volume: Volume): Promise<PackPlace[]> {
-  const places: PackPlace[] = [];
+export async function packFiles(volume: Volume): Promise<PackCopy[]> {
+  const packCopies: PackCopy[] = [];
   for (const directory of [PACKS_DIRECTORY, inHistory(volume, FOUND)])
     for (const leaf of await listed(volume, directory)) {
       const [, name] = PACK.exec(leaf) ?? [];
@@ -37,9 +37,11 @@ export async function packFiles(volume: Volume): Promise<PackPlace[]> {
       const header = Buffer.from(await volume.readPiece(volume.control(file), HEADER_BYTES, 0).catch(asEmpty));
       const volumeId = volumeIdOf(header);
       const isInPathOrder = volumeId !== undefined && orderOf(header) === BY_PATH;
-      places.push({ name, file, sizeBytes: stats.sizeBytes, volumeId, keyId: keyIdOf(header), isInPathOrder });
+      packCopies.push({ name, file, sizeBytes: stats.sizeBytes, volumeId, keyId: keyIdOf(header), isInPathOrder });
     }
-  return places.sort((left, right) => numberOf(right.name) - numberOf(left.name) || right.sizeBytes - left.sizeBytes);
+  return packCopies.sort(
+    (left, right) => numberOf(right.name) - numberOf(left.name) || right.sizeBytes - left.sizeBytes,
+  );
 }
 
 function asEmpty(error: unknown): Uint8Array {

@@ -1,8 +1,8 @@
 import { joinedSpan, type ListedPack, type Span } from "../../history/manifest/manifest.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import {
-  type BorrowedBody,
-  isBorrowed,
+  type DeltaBody,
+  isDelta,
   PackDamagedError,
   type PackedChange,
   type PackRef,
@@ -12,11 +12,11 @@ import { changeIn, heldIn } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { fromReceipt } from "../../history/store/receipt.js";
 import { objectOf } from "../../history/writers/loose.js";
-import { rangeOf, sizeOf } from "../../history/writers/new-pack.js";
-import { isLostPart, type RevisionId } from "../../model/loan.js";
+import { recordSizeOf, revisionRangeOf } from "../../history/writers/new-pack.js";
+import { isLostPart, type RevisionId } from "../../model/delta.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { isInPlace, type PackPlace } from "./pack-files.js";
+import { isInPlace, type PackCopy } from "./pack-files.js";
 import { type Range, united } from "./ranges.js";
 
 /** What packs have of one path. */
@@ -27,10 +27,10 @@ export interface Covered {
 }
 
 /** A revision that needs bytes of another one. */
-export interface Borrower {
+export interface Dependent {
   readonly path: FilePath;
   readonly revision: number;
-  readonly lender: RevisionId;
+  readonly deltaBase: RevisionId;
 }
 
 /** One pack, as far as it reads. */
@@ -39,7 +39,7 @@ export class PackReading {
   readonly changes: (Range & { readonly path: FilePath; readonly operation: OperationId })[] = [];
   /** Revisions whose record is sound, and whose content is not. */
   readonly unreadable: { readonly path: FilePath; readonly revision: number }[] = [];
-  readonly loans: Borrower[] = [];
+  readonly deltas: Dependent[] = [];
   isDamaged = false;
   private readonly soundBlocks = new Set<number>();
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false, writtenMs: 0 };
@@ -48,17 +48,17 @@ export class PackReading {
   private readonly spans: Record<string, Span> = {};
 
   private constructor(
-    readonly place: PackPlace,
+    readonly place: PackCopy,
     private readonly ref: PackRef,
     private readonly known: ListedPack | undefined,
   ) {}
 
   /** `known` is what a manifest says of it. Throws PackRefusedError. */
-  static async of(packs: Packs, place: PackPlace, known: ListedPack | undefined, readsContents: boolean) {
-    const name = isInPlace(place) ? place.name : place.file;
-    const unproven = { name, sizeBytes: place.sizeBytes, sha256: new Uint8Array(32) };
+  static async of(packs: Packs, copy: PackCopy, known: ListedPack | undefined, readsContents: boolean) {
+    const name = isInPlace(copy) ? copy.name : copy.file;
+    const unproven = { name, sizeBytes: copy.sizeBytes, sha256: new Uint8Array(32) };
     const ref = known ? { ...known, name } : await refOf(packs.volume, name).catch((error) => or(unproven, error));
-    const reading = new PackReading(place, ref, known);
+    const reading = new PackReading(copy, ref, known);
     // With a listener it salvages a damaged pack, as a replica does.
     const salvaging = packs.fresh(() => {
       reading.isDamaged = true;
@@ -82,7 +82,10 @@ export class PackReading {
     for await (const { path, ranges, changes } of packs.paths(this.ref, { onDamage })) {
       const removed = ranges.filter(({ isRemoved }) => isRemoved);
       const head = changes[0] && headOf(changes[0]);
-      this.paths.set(path, { ranges: united([...removed, ...changes.map(({ record }) => rangeOf(record))]), head });
+      this.paths.set(path, {
+        ranges: united([...removed, ...changes.map(({ record }) => revisionRangeOf(record))]),
+        head,
+      });
       this.facts.hasGaps ||= removed.length > 0;
       for (const change of changes) {
         this.note(path, change);
@@ -100,11 +103,11 @@ export class PackReading {
   }
 
   private note(path: FilePath, { record }: PackedChange): void {
-    const { first, last } = rangeOf(record);
+    const { first, last } = revisionRangeOf(record);
     this.changes.push({ path, operation: record.operation, first, last });
     this.span(record.operation, 0);
     this.facts.changes += 1;
-    this.facts.logicalBytes += sizeOf(record);
+    this.facts.logicalBytes += recordSizeOf(record);
     this.facts.writtenMs = Math.max(this.facts.writtenMs, Math.ceil(record.timeMs));
   }
 
@@ -116,12 +119,12 @@ export class PackReading {
   private async check(packs: Packs, change: PackedChange, readsContents: boolean): Promise<void> {
     for (const { path, revision, content, body } of heldIn(change)) {
       if (objectOf(body)) this.looseBytes += content.sizeBytes;
-      if (body === "lost" || (isBorrowed(body) && isLostPart(body.lender))) this.unreadable.push({ path, revision });
+      if (body === "lost" || (isDelta(body) && isLostPart(body.deltaBase))) this.unreadable.push({ path, revision });
       else
         try {
-          if (isBorrowed(body)) this.loans.push({ path, revision, lender: body.lender });
+          if (isDelta(body)) this.deltas.push({ path, revision, deltaBase: body.deltaBase });
           if (!readsContents) continue;
-          if (isBorrowed(body)) await this.checkOwn(packs, body);
+          if (isDelta(body)) await this.checkOwn(packs, body);
           else for await (const _ of packs.read(content, body));
         } catch (error) {
           this.isDamaged = or(true, error);
@@ -130,7 +133,7 @@ export class PackReading {
     }
   }
 
-  private async checkOwn(packs: Packs, { runs }: BorrowedBody): Promise<void> {
+  private async checkOwn(packs: Packs, { runs }: DeltaBody): Promise<void> {
     const file = await packs.file(this.ref);
     for (const number of new Set(runs.flatMap(({ source }) => source ?? []))) {
       if (this.soundBlocks.has(number)) continue;
@@ -158,15 +161,15 @@ export class PackSurvey {
   readonly listed: ListedPack[] = [];
   readonly paths = new Map<FilePath, Covered>();
   readonly unreadable: (PackReading["unreadable"][number] & { readonly pack: string })[] = [];
-  readonly loans: Borrower[] = [];
+  readonly deltas: Dependent[] = [];
 
   rangesOf(path: FilePath): readonly Range[] {
     return this.paths.get(path)?.ranges ?? [];
   }
 
-  add({ listed, paths, unreadable, loans }: PackReading): void {
+  add({ listed, paths, unreadable, deltas }: PackReading): void {
     this.listed.push(listed);
-    for (const each of loans) this.loans.push(each);
+    for (const each of deltas) this.deltas.push(each);
     for (const each of unreadable) this.unreadable.push({ ...each, pack: listed.name });
     for (const [path, own] of paths) {
       const { ranges = [], head = undefined } = this.paths.get(path) ?? {};

@@ -12,13 +12,13 @@ import type { Volume } from "../../volume/volume.js";
 import { surveyBatons } from "./baton-survey.js";
 import { BatonRepair } from "./batons.js";
 import { JournalSurvey } from "./journal-survey.js";
-import { Losses } from "./losses.js";
+import { RepairLosses } from "./losses.js";
 import { ManifestRepair } from "./lost-manifest.js";
 import { surveyManifests } from "./manifest-survey.js";
-import { mendMembers } from "./members.js";
-import { choosePacks, type PackOptions } from "./pack-choice.js";
+import { repairMembers } from "./members.js";
+import { choosePacks, type PackChoiceOptions } from "./pack-choice.js";
 import type { Report } from "./report.js";
-import { Survey } from "./survey.js";
+import { HistorySurvey } from "./survey.js";
 import { surveyTables, tablesLeft } from "./table-survey.js";
 
 /** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
@@ -32,11 +32,16 @@ export interface RepairDependencies {
   readonly recordBytesMax: number;
   /** These two need a sound manifest. */
   buildHeads(lost: readonly HeadEntry[]): Promise<void>;
-  mendLostBatons(): Promise<unknown>;
+  repairLostBatons(): Promise<unknown>;
 }
 
 /** Reads all that is left, says what is lost, and then changes the volume. Each step may be the last before a kill. */
-export async function repair(dependencies: RepairDependencies, format: Format, options: PackOptions, report: Report) {
+export async function repair(
+  dependencies: RepairDependencies,
+  format: Format,
+  options: PackChoiceOptions,
+  report: Report,
+) {
   const { volume, packs, manifests } = dependencies;
   const left = await surveyManifests(volume);
   const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);
@@ -52,13 +57,13 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
   });
   const { manifest = EMPTY, isLost } = manifestRepair;
   const isCold = hasColdPaths(manifest);
-  const survey = new Survey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
+  const survey = new HistorySurvey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
   const batonRepair = await BatonRepair.plan(volume, survey);
   const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
   const epochFloor = (await highestEpoch(volume, survey, floors)) + (isLost ? LOST_FLOOR_MARGIN : EPOCH_MARGIN);
 
-  await new Losses(volume, survey, tables.lost, report).tell(options.readsContents);
-  await mendMembers(volume, report);
+  await new RepairLosses(volume, survey, tables.lost, report).reportAll(options.readsContents);
+  await repairMembers(volume, report);
   await manifestRepair.run(manifests, epochFloor, report);
   if (isCold && !report.dryRun) {
     // A baton that only client locks had raised leaves no trace when it is lost. So every repair lets the tokens jump.
@@ -73,11 +78,11 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
     );
     await report.step(`build the head tables from the packs${why}`, () => dependencies.buildHeads(lost));
   }
-  await batonRepair.run(report, dependencies.mendLostBatons);
+  await batonRepair.run(report, dependencies.repairLostBatons);
 }
 
 /** Of all records, batons of both layouts, client locks and `floors`. */
-async function highestEpoch(volume: Volume, survey: Survey, floors: readonly number[]): Promise<number> {
+async function highestEpoch(volume: Volume, survey: HistorySurvey, floors: readonly number[]): Promise<number> {
   let highest = Math.max(0, ...floors);
   for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));
   const old = hasColdPaths(survey.manifest) ? (await surveyBatons(volume, 2)).values() : [];

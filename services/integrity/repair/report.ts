@@ -1,5 +1,5 @@
 /** Something that a repair cannot bring back. */
-export interface Loss {
+export interface RepairLoss {
   readonly text: string;
   /** `last` is infinite where nothing tells how many revisions there were. */
   readonly revisions?: { readonly path: string; readonly first: number; readonly last: number };
@@ -13,7 +13,7 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
 /** What a repair does and finds. Each line is printed before its step begins, so that a kill hides nothing. */
 export class Report {
   readonly steps: string[] = [];
-  readonly losses: Loss[] = [];
+  readonly losses: RepairLoss[] = [];
 
   constructor(
     readonly dryRun: boolean,
@@ -31,7 +31,7 @@ export class Report {
     this.print(`note: ${text}`);
   }
 
-  lose(text: string, revisions?: Loss["revisions"]): void {
+  lose(text: string, revisions?: RepairLoss["revisions"]): void {
     this.losses.push(revisions ? { text, revisions } : { text });
     this.print(`lost: ${text}`);
   }

@@ -6,7 +6,7 @@ import type { Journaled, JournalSurvey } from "./journal-survey.js";
 import type { PackSurvey } from "./pack-survey.js";
 
 /** All that is left of the history, under the manifest that counts after the repair. */
-export class Survey {
+export class HistorySurvey {
   constructor(
     readonly manifest: Manifest,
     readonly packs: PackSurvey,

@@ -1,5 +1,5 @@
 import { fromRow, isForgotten } from "../../history/heads/entry.js";
-import { merged } from "../../history/heads/merged.js";
+import { mergeSorted } from "../../history/heads/merged.js";
 import { TableReader } from "../../history/heads/table-reader.js";
 import { numberOf } from "../../history/manifest/manifests.js";
 import { isPackDamage } from "../../history/packs/failures.js";
@@ -52,7 +52,7 @@ export async function surveyTables(packs: Packs, tables: readonly PackRef[], sur
   const lost = new Map<FilePath, HeadEntry>();
   let lacking = 0;
   for (const { head } of survey.paths.values()) lacking += Number(head !== undefined);
-  for await (const rows of merged(tables.map(rowsOf)))
+  for await (const rows of mergeSorted(tables.map(rowsOf)))
     for (const entry of rows.filter((row) => !isForgotten(row)).map(fromRow)) {
       const { path, revision } = entry;
       const packed = survey.paths.get(path)?.head;

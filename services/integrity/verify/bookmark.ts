@@ -10,12 +10,12 @@ import type { VerifyDependencies } from "./scope.js";
 const NAME = "verification";
 
 const count = z.number().int().nonnegative();
-const Counts = z.object({ bytes: count, revisions: count, findings: count, repaired: count, damaged: count });
-export type Counts = z.infer<typeof Counts>;
+const VerifyCounts = z.object({ bytes: count, revisions: count, findings: count, repaired: count, damaged: count });
+export type VerifyCounts = z.infer<typeof VerifyCounts>;
 
 /** The journals, packs and directories of batons that a verification has finished, and what it found there. */
-const Progress = z.object({ done: z.array(z.string()), counts: Counts, findings: z.array(Finding) });
-export type Progress = z.infer<typeof Progress>;
+const VerifyProgress = z.object({ done: z.array(z.string()), counts: VerifyCounts, findings: z.array(Finding) });
+export type VerifyProgress = z.infer<typeof VerifyProgress>;
 
 /** `.safefile/verification`. It only spares work, so it is not flushed, and one that does not read counts as none. */
 const Bookmark = z.object({
@@ -25,7 +25,7 @@ const Bookmark = z.object({
   holder: z.custom<IncarnationId>((id) => typeof id === "string" && isIncarnationId(id)).optional(),
   /** When it last gave a sign; 0 when none is verifying. Replicas before 0.4.0 go by this. */
   beatMs: z.number(),
-  unfinished: Progress.optional(),
+  unfinished: VerifyProgress.optional(),
 });
 export type Bookmark = z.infer<typeof Bookmark>;
 

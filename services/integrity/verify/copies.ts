@@ -1,5 +1,5 @@
 import { isPackDamage } from "../../history/packs/failures.js";
-import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
+import { isDelta, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
 import { heldBy, heldIn, type RevisionContent } from "../../history/packs/packed-change.js";
 import { asKey } from "../../history/packs/table.js";
@@ -8,15 +8,15 @@ import { type FilePath, isBelow } from "../../model/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
-import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
+import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
 
-export type ContentReader = () => AsyncIterable<Uint8Array>;
+export type CopyReader = () => AsyncIterable<Uint8Array>;
 
 /** How many places are remembered for one content. */
-const PLACES_MAX = 256;
+const LOCATIONS_MAX = 256;
 
 function ignoreUnusable(error: unknown): undefined {
-  const isUnusable = [...GONE, "EACCES"].includes(codeOf(error) ?? "") || error instanceof NotPlainError;
+  const isUnusable = [...GONE_OR_STALE, "EACCES"].includes(codeOf(error) ?? "") || error instanceof NotPlainError;
   if (!isUnusable && !isPackDamage(error) && !isUnreadable(error)) throw error;
   return undefined;
 }
@@ -24,13 +24,13 @@ function ignoreUnusable(error: unknown): undefined {
 /** Finds other copies of damaged contents: in records, objects and packs, and at each path that ever had them. */
 export class IntactCopies {
   /** By digest, then by a name of the place. */
-  private readonly places: Map<string, Map<string, ContentReader>>;
+  private readonly locations: Map<string, Map<string, CopyReader>>;
 
   private constructor(
     private readonly scope: VerifyScope,
     wanted: readonly RevisionContent[],
   ) {
-    this.places = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
+    this.locations = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
   }
 
   /** Reads all records of the store once, unless nothing is wanted. */
@@ -46,11 +46,11 @@ export class IntactCopies {
   }
 
   /** A copy that has just read back right. If it goes away later, its bytes end early: check them again. */
-  async of(content: Content): Promise<ContentReader | undefined> {
-    const places = this.places.get(asKey(content.sha256));
-    for (const [name, bytes] of places ?? []) {
+  async of(content: Content): Promise<CopyReader | undefined> {
+    const locations = this.locations.get(asKey(content.sha256));
+    for (const [name, bytes] of locations ?? []) {
       if (await matches(this.scope, content, bytes())) return bytes;
-      places?.delete(name);
+      locations?.delete(name);
     }
     return undefined;
   }
@@ -63,7 +63,7 @@ export class IntactCopies {
           const { body } = content;
           if ("inline" in body) this.add(content, "record", () => [body.inline]);
           else if ("object" in body)
-            this.add(content, body.object, () => bytesOf(volume, volume.control(objectNameOf(body.object))));
+            this.add(content, body.object, () => readChunks(volume, volume.control(objectNameOf(body.object))));
           this.addLive(content, path);
         }
   }
@@ -72,7 +72,7 @@ export class IntactCopies {
     const { history, throttle } = this.scope;
     for await (const { changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined }))
       for (const { path, content, body } of changes.flatMap(heldIn)) {
-        if (body !== "lost" && !isBorrowed(body)) this.add(content, pack.name, () => history.packs.read(content, body));
+        if (body !== "lost" && !isDelta(body)) this.add(content, pack.name, () => history.packs.read(content, body));
         this.addLive(content, path);
       }
   }
@@ -83,7 +83,8 @@ export class IntactCopies {
       return await this.searchPack(await refOf(volume, name.slice(PACKS_DIRECTORY.length + 1)));
     const stats = await volume.stat(volume.control(name));
     for (const { content } of wanted)
-      if (content.sizeBytes === stats?.sizeBytes) this.add(content, name, () => bytesOf(volume, volume.control(name)));
+      if (content.sizeBytes === stats?.sizeBytes)
+        this.add(content, name, () => readChunks(volume, volume.control(name)));
   }
 
   private addLive(content: Content, path: FilePath): void {
@@ -97,9 +98,9 @@ export class IntactCopies {
   }
 
   private add({ sha256 }: Content, name: string, bytes: () => AsyncIterable<Uint8Array> | Uint8Array[]): void {
-    const places = this.places.get(asKey(sha256));
-    if (!places || places.size >= PLACES_MAX) return;
-    places.set(name, async function* () {
+    const locations = this.locations.get(asKey(sha256));
+    if (!locations || locations.size >= LOCATIONS_MAX) return;
+    locations.set(name, async function* () {
       try {
         yield* bytes();
       } catch (error) {

@@ -9,11 +9,11 @@ import { isDamage } from "../../storage/protocol/heads.js";
 import { inHistory } from "../../volume/history-root.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { succeeded, unless } from "../../volume/volume.js";
-import { type ContentReader, IntactCopies } from "./copies.js";
+import { type CopyReader, IntactCopies } from "./copies.js";
+import type { VerifyContext } from "./delta-check.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
-import type { VerifyContext } from "./loan-check.js";
-import { bytesOf, GONE, isUnreadable, matches } from "./scope.js";
+import { GONE_OR_STALE, isUnreadable, matches, readChunks } from "./scope.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;
@@ -29,7 +29,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
   const bad: BadObject[] = [];
   for await (const { sequence, record } of scan.records())
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
-      if ("own" in held.content.body) scope.loans.defer(held.content.body.of);
+      if ("own" in held.content.body) scope.deltas.defer(held.content.body.of);
       // The checksum of its frame covers a content that is in its record.
       if (!("object" in held.content.body)) continue;
       const storeName = objectNameOf(held.content.body.object);
@@ -56,7 +56,10 @@ async function problemOf(
   name: string,
 ): Promise<BadObject["problem"] | undefined> {
   try {
-    const isSound = await unless(GONE, matches(scope, content, bytesOf(scope.volume, scope.volume.control(name))));
+    const isSound = await unless(
+      GONE_OR_STALE,
+      matches(scope, content, readChunks(scope.volume, scope.volume.control(name))),
+    );
     return isSound ? undefined : isSound === false ? "CORRUPT" : "MISSING";
   } catch (error) {
     if (isUnreadable(error)) return "CORRUPT";
@@ -107,7 +110,7 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
 }
 
 /** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume has no room. */
-async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: ContentReader): Promise<boolean> {
+async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: CopyReader): Promise<boolean> {
   const { volume } = scope;
   // If this replica dies here, the end of its incarnation removes the draft.
   const draft = volume.control(inHistory(volume, `fenced/${scope.incarnation.nextOperation()}.object`));
@@ -126,7 +129,7 @@ async function replace(scope: VerifyContext, { content, storeName }: BadObject, 
   };
   try {
     if (!(await succeeded(fill(), ["ENOSPC", "EDQUOT", "EROFS"]))) return false;
-    if (!(await matches(scope, content, bytesOf(volume, draft)))) return false;
+    if (!(await matches(scope, content, readChunks(volume, draft)))) return false;
     if (await succeeded(volume.makeDirectory(shard), ["EEXIST"])) await volume.syncDirectory(volume.control("objects"));
     await renameOnce(volume, draft, volume.control(storeName));
     await volume.syncDirectory(shard);

@@ -6,7 +6,7 @@ import { decodeAbort, decodeOperation } from "../../storage/journal/record.js";
 import type { Scanned } from "../../storage/journal/scans.js";
 import { checkpointName } from "../../storage/protocol/names.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
-import { GONE, isUnreadable, type VerifyScope } from "./scope.js";
+import { GONE_OR_STALE, isUnreadable, type VerifyScope } from "./scope.js";
 
 const WINDOW_BYTES = 256 * 1024;
 /** Where a frame has the id of its incarnation. */
@@ -42,8 +42,8 @@ export class JournalScan {
 
   /** Known once `records` has ended. A gap for which nothing vouches is a torn tail, and no damage. */
   get holes(): Hole[] {
-    const vouched = this.gaps.filter(({ sequence }) => sequence < this.durableSequence);
-    return vouched.map((gap) => ({ ...gap, last: Math.min(gap.last, this.durableSequence) }));
+    const checkpointed = this.gaps.filter(({ sequence }) => sequence < this.durableSequence);
+    return checkpointed.map((gap) => ({ ...gap, last: Math.min(gap.last, this.durableSequence) }));
   }
 
   async *records(): AsyncGenerator<{ sequence: number; record: OperationRecord }> {
@@ -63,7 +63,10 @@ export class JournalScan {
     const segments = names.flatMap((name) => segmentOf(name) ?? []).filter((segment) => segment >= from.segment);
     let at = from;
     for (const segment of segments.sort((left, right) => left - right)) {
-      await using handle = await unless(GONE, volume.openFollowed(volume.control(segmentName(incarnation, segment))));
+      await using handle = await unless(
+        GONE_OR_STALE,
+        volume.openFollowed(volume.control(segmentName(incarnation, segment))),
+      );
       if (!handle) continue;
       for await (const { frame, end } of this.frames(handle, segment === from.segment ? from.offset : 0)) {
         const { sequence } = frame;
@@ -83,17 +86,17 @@ export class JournalScan {
   /** Not by `Checkpoints.read`, which discards the checkpoint of a journal that was cut off. */
   private async checkpointed(): Promise<number> {
     const { volume } = this.scope;
-    await using handle = await unless(GONE, volume.openRead(volume.control(checkpointName(this.incarnation))));
+    await using handle = await unless(GONE_OR_STALE, volume.openRead(volume.control(checkpointName(this.incarnation))));
     if (handle) for await (const { frame } of this.frames(handle, 0)) return frame.sequence;
     return 0;
   }
 
   /** The valid frames of a file, wherever they lie. What cannot be read counts as zeros. */
   private async *frames(handle: Handle, from: number): AsyncGenerator<{ frame: Frame; end: number }> {
-    const sizeBytes = (await unless(GONE, handle.stat()))?.sizeBytes ?? 0;
+    const sizeBytes = (await unless(GONE_OR_STALE, handle.stat()))?.sizeBytes ?? 0;
     for (let offset = from, wanted = WINDOW_BYTES; offset + FRAME_HEADER_BYTES <= sizeBytes; ) {
       const bytes = Buffer.alloc(Math.min(wanted, sizeBytes - offset));
-      await unless(GONE, handle.read(bytes, offset)).catch((error: unknown) => {
+      await unless(GONE_OR_STALE, handle.read(bytes, offset)).catch((error: unknown) => {
         if (!isUnreadable(error)) throw error;
       });
       let at = 0;

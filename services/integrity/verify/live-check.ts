@@ -9,7 +9,7 @@ import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
-import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
+import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } from "./scope.js";
 
 /** What a path counts against the rate besides its bytes, for the calls that it takes. */
 const PATH_BYTES = 32 * 1024;
@@ -38,7 +38,7 @@ export async function* checkBatons(
 
 /** Finds the batons that are lost, and makes them anew. Their paths would seem to end at an older revision. */
 export async function* checkLostBatons({ lostBatons, dryRun }: VerifyScope): AsyncGenerator<Finding> {
-  for (const path of await lostBatons.mend({ dryRun })) {
+  for (const path of await lostBatons.repair({ dryRun })) {
     const message = `The ownership record of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
     yield { problem: "MISSING", path, repaired: !dryRun, message };
   }
@@ -69,7 +69,7 @@ export async function* checkLive(scope: VerifyScope, path: FilePath): AsyncGener
     // A file that the service has changed meanwhile was verified by that change.
     if (!difference || (await scope.revisions.head(path))?.record.operation !== head.record.operation) return;
     const { revision } = head.change;
-    const baton = await scope.batons.look(path);
+    const baton = await scope.batons.probe(path);
     if (!baton || isFinished(baton)) yield { ...difference, path, revision };
     else if (isRedo(baton.owner) && !isWaiting(baton)) yield { ...NOT_REPAIRED, path, revision };
     // `checkPublished` reports a committed change that waits to be published.
@@ -111,13 +111,13 @@ async function differenceOf(
         ? undefined
         : differs("Another program has replaced the link.");
     const isAsLarge = stat.sizeBytes === content.sizeBytes;
-    if (isAsLarge && (await matches(scope, content, bytesOf(scope.volume, live)))) return undefined;
+    if (isAsLarge && (await matches(scope, content, readChunks(scope.volume, live)))) return undefined;
     const now = await scope.volume.stat(live);
     const seemsUntouched = isAsLarge && now?.inode === inode && now.mtimeNs === mtimeNs;
     return seemsUntouched ? DAMAGED : differs("Another program has changed the file.");
   } catch (error) {
     const code = codeOf(error) ?? "";
-    if (error instanceof NotPlainError || GONE.includes(code)) return removed;
+    if (error instanceof NotPlainError || GONE_OR_STALE.includes(code)) return removed;
     if (code === "EACCES") return content && differs("The service may not read the live file, so it was not compared.");
     if (isUnreadable(error)) return { problem: "CORRUPT", message: `The volume answers ${code} for the live file.` };
     throw error;

@@ -2,7 +2,7 @@ import { isRefusal } from "../../errors/index.js";
 import { BlockKind } from "../../history/packs/block.js";
 import { isPackDamage } from "../../history/packs/failures.js";
 import {
-  isBorrowed,
+  isDelta,
   PACKS_DIRECTORY,
   PackDamagedError,
   type PackedBody,
@@ -15,13 +15,13 @@ import type { Packs } from "../../history/packs/packs.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
+import type { VerifyContext } from "./delta-check.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import type { VerifyContext } from "./loan-check.js";
 import { isUnreadable, matches } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */
-  readonly places: Map<number, string>;
+  readonly problems: Map<number, string>;
   /** Revisions with a piece in a damaged block. */
   readonly hit: RevisionContent[];
   /** Revisions whose bytes were damaged before they came to this pack, or are damaged in a lender. */
@@ -41,16 +41,16 @@ export async function* checkPack(
   const storeName = `${PACKS_DIRECTORY}/${pack.name}`;
   let damage = await damageIn(scope, pack, paths);
   const again = (): Promise<Damage> => {
-    scope.loans.forget();
+    scope.deltas.forget();
     // Its revisions are counted already, unless it was missing.
     const takes = damage.isMissing ? scope.takes : ({ path }: { path: FilePath }) => isWithin(path, scope.tree);
     return damageIn({ ...scope, takes }, pack, paths);
   };
-  const isBroken = damage.isMissing || damage.places.size > 0;
+  const isBroken = damage.isMissing || damage.problems.size > 0;
   const fetched =
     isBroken && !scope.dryRun ? await scope.history.packWanted.emit(pack.name, scope.signal)[0] : undefined;
   if (fetched && fetched.result !== "absent") {
-    const [[offset, what] = [0, ""]] = damage.places;
+    const [[offset, what] = [0, ""]] = damage.problems;
     const found = damage.isMissing ? `${storeName} is missing.` : `${storeName} is damaged at byte ${offset}: ${what}.`;
     const finding = { problem: damage.isMissing ? "MISSING" : "CORRUPT", storeName, offset } as const;
     // A rewrite would give up revisions that the mirror may have.
@@ -58,20 +58,20 @@ export async function* checkPack(
       return yield { ...finding, message: `${found} ${fetched.why} Verify again when it works.` };
     // "sound" says that a read has met the damage first, and had the pack fetched.
     damage = await again();
-    if (!damage.isMissing && damage.places.size === 0)
+    if (!damage.isMissing && damage.problems.size === 0)
       yield { ...finding, repaired: true, message: `${found} It was fetched from the mirror.` };
   }
-  if (damage.lost.length > 0 && (yield* fetchLenders(scope))) damage = await again();
-  const { places, hit, lost, isMissing } = damage;
+  if (damage.lost.length > 0 && (yield* fetchDeltaBases(scope))) damage = await again();
+  const { problems, hit, lost, isMissing } = damage;
   // Compaction may have replaced the pack meanwhile (H6).
-  if (!isMissing && places.size + lost.length === 0) return;
+  if (!isMissing && problems.size + lost.length === 0) return;
   if (!(await counts(scope, pack))) return "replaced";
   if (isMissing) return yield { problem: "MISSING", storeName, message: `${storeName} is missing. ${FROM_BACKUP}` };
 
   const result = scope.dryRun ? undefined : await repair(scope, pack, damage);
   const repaired = result?.isWhole ?? false;
   const next = repaired ? " The pack was written again." : scope.dryRun ? "" : ` ${FROM_BACKUP}`;
-  for (const [offset, what] of places) {
+  for (const [offset, what] of problems) {
     const message = `${storeName} is damaged at byte ${offset}: ${what}.${next}`;
     yield { problem: "CORRUPT", storeName, offset, repaired, message };
   }
@@ -87,10 +87,10 @@ export async function* checkPack(
 }
 
 /** A content may be lost only because its lender lies in a damaged pack whose turn has not come. True if one is back. */
-async function* fetchLenders(scope: VerifyContext): AsyncGenerator<Finding, boolean> {
-  const { history, loans } = scope;
-  if (scope.dryRun || loans.hasFetchedLenders) return false;
-  loans.hasFetchedLenders = true;
+async function* fetchDeltaBases(scope: VerifyContext): AsyncGenerator<Finding, boolean> {
+  const { history, deltas } = scope;
+  if (scope.dryRun || deltas.hasFetchedBases) return false;
+  deltas.hasFetchedBases = true;
   let isAnyBack = false;
   for (const { name, sizeBytes } of (await scope.manifest()).packs) {
     const answer = await history.packWanted.emit(name, scope.signal)[0];
@@ -106,7 +106,7 @@ async function* fetchLenders(scope: VerifyContext): AsyncGenerator<Finding, bool
 }
 
 async function damageIn(scope: VerifyContext, pack: PackRef, paths: readonly FilePath[] | undefined): Promise<Damage> {
-  const damage: Damage = { places: new Map(), hit: [], lost: [], isMissing: false };
+  const damage: Damage = { problems: new Map(), hit: [], lost: [], isMissing: false };
   await inspect(scope, pack, paths, damage).catch((error: unknown) => {
     if (error instanceof PackMissingError) damage.isMissing = true;
     else note(damage, error, 0);
@@ -117,9 +117,9 @@ async function damageIn(scope: VerifyContext, pack: PackRef, paths: readonly Fil
 const counts = async (scope: VerifyContext, pack: PackRef): Promise<boolean> =>
   (await scope.manifest()).packs.some(({ name }) => name === pack.name);
 
-function note({ places }: Damage, error: unknown, offset: number): void {
-  if (error instanceof PackDamagedError) places.set(error.offset, error.what);
-  else if (isUnreadable(error)) places.set(offset, `the volume answers ${codeOf(error)}`);
+function note({ problems }: Damage, error: unknown, offset: number): void {
+  if (error instanceof PackDamagedError) problems.set(error.offset, error.what);
+  else if (isUnreadable(error)) problems.set(offset, `the volume answers ${codeOf(error)}`);
   else throw error;
 }
 
@@ -155,7 +155,7 @@ async function inspect(
       await file.check(block).catch((error: unknown) => note(damage, error, block.offset));
       await scope.read(block.length);
     }
-    return !damage.places.has(block.offset);
+    return !damage.problems.has(block.offset);
   };
   const records = file.blocksOf(BlockKind.revisions);
   // A look-up reads a block or two, so a scan is cheaper for a small pack.
@@ -167,7 +167,7 @@ async function inspect(
       if (held.body === "lost") damage.lost.push(held);
       let isWhole = true;
       for (const block of blocksOf(held.body)) if (!(await isSound(block))) isWhole = false;
-      const pieces = held.body === "lost" || isBorrowed(held.body) ? [] : held.body;
+      const pieces = held.body === "lost" || isDelta(held.body) ? [] : held.body;
       // No digest of a block covers what a pack has left in an object.
       if (pieces.some(({ object }) => object))
         await matches(scope, held.content, packs.read(held.content, pieces)).catch((error: unknown) => {
@@ -175,12 +175,12 @@ async function inspect(
           isWhole = false;
         });
       if (!isWhole) damage.hit.push(held);
-      else if (isBorrowed(held.body) && !(await scope.loans.isWhole(held.body))) damage.lost.push(held);
+      else if (isDelta(held.body) && !(await scope.deltas.isWhole(held.body))) damage.lost.push(held);
     }
 }
 
 function blocksOf(body: PackedBody): number[] {
-  if (isBorrowed(body)) return body.runs.flatMap(({ source }) => source ?? []);
+  if (isDelta(body)) return body.runs.flatMap(({ source }) => source ?? []);
   return body === "lost" ? [] : body.flatMap(({ block, object }) => (object ? [] : block));
 }
 
@@ -192,12 +192,16 @@ interface Repair {
 }
 
 /** Replaces the pack. Undefined if it stays. */
-async function repair(scope: VerifyContext, pack: PackRef, { places, hit, lost }: Damage): Promise<Repair | undefined> {
+async function repair(
+  scope: VerifyContext,
+  pack: PackRef,
+  { problems, hit, lost }: Damage,
+): Promise<Repair | undefined> {
   const { history } = scope;
   const wanted = [...hit, ...lost];
   const copies = await IntactCopies.search(scope, wanted);
   // A damaged pack is replaced even without a copy: it would hold up the retention of all its other revisions.
-  let isWorthIt = places.size > 0;
+  let isWorthIt = problems.size > 0;
   for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;
   if (!isWorthIt) return undefined;
   const written = await history
@@ -221,7 +225,7 @@ async function hasBytes(scope: VerifyContext, { path, revision }: RevisionConten
     });
     if (!found) continue;
     const body = heldIn(found).find((held) => held.revision === revision)?.body ?? "lost";
-    return isBorrowed(body) ? await scope.loans.isWhole(body) : body !== "lost";
+    return isDelta(body) ? await scope.deltas.isWhole(body) : body !== "lost";
   }
   return false;
 }

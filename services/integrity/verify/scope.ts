@@ -45,12 +45,12 @@ export interface VerifyScope extends VerifyDependencies {
 }
 
 /** ESTALE: another file has taken the name of the one that was being read. */
-export const GONE = ["ENOENT", "ENOTDIR", "ESTALE"];
+export const GONE_OR_STALE = ["ENOENT", "ENOTDIR", "ESTALE"];
 
 /** A bad sector, or a checksum of the file system that does not match. */
 export const isUnreadable = (error: unknown): boolean => ["EIO", "EBADMSG", "EUCLEAN"].includes(codeOf(error) ?? "");
 
-export async function* bytesOf(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {
+export async function* readChunks(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {
   await using handle = await volume.openRead(name);
   yield* readHandle(handle, 0, (await handle.stat()).sizeBytes);
 }

@@ -5,12 +5,12 @@ import { Throttle } from "../../history/packs/throttle.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
-import type { Counts, Progress } from "./bookmark.js";
+import type { VerifyCounts, VerifyProgress } from "./bookmark.js";
+import { DeltaCheck, type VerifyContext } from "./delta-check.js";
 import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, checkLostBatons, checkPublished, shardsIn } from "./live-check.js";
-import { LoanCheck, type VerifyContext } from "./loan-check.js";
 import { checkPack } from "./pack-check.js";
 import type { VerifyDependencies } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
@@ -29,14 +29,14 @@ export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRu
 
 /** The paths of a larger tree lie in most blocks of a pack, which sorts them by their hashes. */
 const LOOKED_UP_MAX = 10_000;
-const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
+const NO_COUNTS: VerifyCounts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
 
 /**
  * One run over manifest, journals with their objects, packs and live files. Compaction moves revisions in that
  * direction, too, and checks what it moves. So none escapes by moving.
  */
 export class Verification {
-  readonly counts: Counts;
+  readonly counts: VerifyCounts;
   private readonly scope: VerifyContext;
   /** The paths met in records. Those of a tree spare the walk over all batons. */
   private readonly paths = new Map<PathHash, FilePath>();
@@ -46,12 +46,12 @@ export class Verification {
     dependencies: VerifyDependencies,
     wanted: VerificationOptions,
     /** Where to go on. It moves with the run. */
-    readonly place: Progress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
+    readonly place: VerifyProgress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
   ) {
     const { tree } = wanted;
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
     this.counts = { ...place.counts };
-    const scope: Omit<VerifyContext, "loans"> = {
+    const scope: Omit<VerifyContext, "deltas"> = {
       ...dependencies,
       ...wanted,
       throttle,
@@ -67,7 +67,7 @@ export class Verification {
         return true;
       },
     };
-    this.scope = { ...scope, loans: new LoanCheck(scope) };
+    this.scope = { ...scope, deltas: new DeltaCheck(scope) };
   }
 
   /** An estimate, which grows when the live files are reached. */
@@ -87,7 +87,7 @@ export class Verification {
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("snapshots", checkSnapshots(scope));
       yield* this.step("batons", checkLostBatons(scope));
-      for await (const finding of scope.loans.deferred()) yield this.counted(finding);
+      for await (const finding of scope.deltas.deferred()) yield this.counted(finding);
       yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
       for (const path of this.paths.values())
@@ -181,7 +181,7 @@ export class Verification {
     if (place.findings.length + found.length > FINDINGS_KEPT_MAX) return;
     place.done.push(name);
     place.findings.push(...found);
-    for (const key of Object.keys(counts) as (keyof Counts)[]) place.counts[key] += counts[key] - before[key];
+    for (const key of Object.keys(counts) as (keyof VerifyCounts)[]) place.counts[key] += counts[key] - before[key];
   }
 
   private counted(finding: Finding): Finding {

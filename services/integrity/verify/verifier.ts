@@ -3,7 +3,7 @@ import { merged } from "../../model/merged.js";
 import { pause } from "../../model/waiting.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { isOnDuty } from "../../scheduler/duty.js";
-import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
+import { type Bookmark, readBookmark, type VerifyCounts, writeBookmark } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import type { VerifyDependencies } from "./scope.js";
 import { Verification, type VerificationOptions } from "./verification.js";
@@ -25,9 +25,9 @@ export interface VerifyRequest extends Omit<VerificationOptions, "recordBytesMax
 }
 
 export type VerifyEvent =
-  | { readonly progress: Counts & { readonly bytesTotal: number } }
+  | { readonly progress: VerifyCounts & { readonly bytesTotal: number } }
   | { readonly finding: Finding }
-  | { readonly summary: Counts & { readonly resumed: boolean } };
+  | { readonly summary: VerifyCounts & { readonly resumed: boolean } };
 
 interface Running {
   readonly isBackground: boolean;
@@ -47,7 +47,7 @@ export class Verifier {
     private readonly dependencies: VerifyDependencies,
     private readonly limits: VerifyLimits,
     private readonly incidents: Pick<Incidents, "report">,
-    private readonly told: { verified(counts: Counts): void; warn(what: string, error: unknown): void },
+    private readonly listener: { verified(counts: VerifyCounts): void; warn(what: string, error: unknown): void },
   ) {}
 
   async runIfDue(signal: AbortSignal): Promise<void> {
@@ -112,7 +112,7 @@ export class Verifier {
     }
     if (isWhole) {
       this.endedMs = bookmark.endedMs;
-      this.told.verified(run.counts);
+      this.listener.verified(run.counts);
     }
     yield { progress: { ...run.counts, bytesTotal: run.counts.bytes } };
     yield { summary: { ...run.counts, resumed: from !== undefined } };
@@ -135,7 +135,7 @@ export class Verifier {
 
   private save(bookmark: Bookmark): Promise<void> {
     return writeBookmark(this.dependencies, bookmark).catch((error: unknown) =>
-      this.told.warn("the place of the verification cannot be saved", error),
+      this.listener.warn("the place of the verification cannot be saved", error),
     );
   }
 }

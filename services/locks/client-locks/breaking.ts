@@ -6,8 +6,8 @@ import type { Resolution } from "../../storage/protocol/resolver.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { Leases } from "../leases/leases.js";
 import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
+import { errorPathOf, listLeases, releaseAll } from "./lease-queries.js";
 import type { LockRecords } from "./records.js";
-import { everyone, pathOf, releaseAll } from "./seen.js";
 
 /** Breaks locks and leases of other callers (BreakLock), and stops the operations under them. */
 export class Breaking {
@@ -23,7 +23,7 @@ export class Breaking {
    * same `requestId` returns the first result. Throws LOCK_LOST when the lock had ended before.
    */
   async break(id: LeaseId, reason: string, requestId: string): Promise<Broken & { isRepeated: boolean }> {
-    const lines = await everyone(this.leases.quorum);
+    const lines = await listLeases(this.leases.quorum);
     const line = lines.find(({ entry, state }) => entry.id === id && state === "holding");
     if (!line) return { ...(await this.earlier(id, requestId)), isRepeated: true };
     const record = await this.records.recordOf(id);
@@ -48,7 +48,7 @@ export class Breaking {
     for (const { owner, targets } of entries) {
       const { operation } = owner;
       if (!isOperationId(operation)) continue;
-      const resolution = await this.fence.stop(operation, pathOf(targets) as FilePath);
+      const resolution = await this.fence.stop(operation, errorPathOf(targets) as FilePath);
       if (resolution) stopped.set(operation, resolution);
     }
     const targets = entries.flatMap((entry) => entry.targets).filter(({ mode }) => mode === "exclusive");

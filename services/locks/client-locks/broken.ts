@@ -1,5 +1,5 @@
 import type { LeaseId } from "../../model/operation.js";
-import { type LockRow, parseRow, textOf } from "../leases/server.js";
+import { formatEntry, type LockRow, parseRow } from "../leases/server.js";
 import { fromText, type LockRecord, toText } from "./record.js";
 
 /** A broken lock or lease, and what became of it. Kept on the volume for a repeated BreakLock. */
@@ -15,7 +15,7 @@ export interface Broken {
 
 export function toBrokenText({ line, record, ...rest }: Broken): string {
   const { remainingMs } = line;
-  return JSON.stringify({ ...rest, remainingMs, entry: textOf(line.entry), record: record && toText(record) });
+  return JSON.stringify({ ...rest, remainingMs, entry: formatEntry(line.entry), record: record && toText(record) });
 }
 
 /** Returns undefined for text that was not written completely. */

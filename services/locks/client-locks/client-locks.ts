@@ -4,15 +4,15 @@ import { CallerLimitError, LockEndedError, LockSupersededError, RequestIdReusedE
 import type { LeaseId } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
-import { Tally } from "../../model/tally.js";
+import { CallerTally } from "../../model/tally.js";
 import type { Fence } from "../../storage/protocol/fence.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
-import { type LockRow, textOf } from "../leases/server.js";
+import { formatEntry, type LockRow } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import type { OuterLock } from "../leases/tree-lease.js";
+import { askAll, errorPathOf, getLease, listLeases, releaseAll } from "./lease-queries.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
-import { askAll, everyone, look, pathOf, releaseAll } from "./seen.js";
 
 /** A client's request for a lock. */
 export interface ClientLockRequest {
@@ -59,7 +59,7 @@ export interface HeldLock {
  */
 export class ClientLocks {
   /** The requests of each identity that wait at this replica. */
-  private readonly waiting = new Tally();
+  private readonly waiting = new CallerTally();
   private readonly shares: Shares<"locks">;
 
   constructor(
@@ -86,10 +86,10 @@ export class ClientLocks {
     const earlier = await this.earlier(wanted);
     if (earlier) return { lock: earlier, waitedMs: 0 };
     using _waiting = this.waiting.add(wanted.identity);
-    await this.checkRoom(permit, this.waiting.of(wanted.identity) - 1);
+    await this.checkQuota(permit, this.waiting.of(wanted.identity) - 1);
     const hold = await this.leases.acquire({
       targets: wanted.targets,
-      path: pathOf(wanted.targets),
+      path: errorPathOf(wanted.targets),
       waitMs: wanted.waitMs,
       signal: wanted.signal,
       owner: {
@@ -140,13 +140,13 @@ export class ClientLocks {
     await hold.leave();
     wanted.signal.throwIfAborted();
     if (!(await this.prolong(record, ttlMs)))
-      throw new LockEndedError({ lockId: entry.id, path: pathOf(entry.targets) });
+      throw new LockEndedError({ lockId: entry.id, path: errorPathOf(entry.targets) });
     return { record, remainingMs: ttlMs };
   }
 
   /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */
   private async prolong({ entry }: LockRecord, ttlMs: number): Promise<boolean> {
-    const replies = await askAll(this.quorum, pathOf(entry.targets), "renew", entry.id, ttlMs);
+    const replies = await askAll(this.quorum, errorPathOf(entry.targets), "renew", entry.id, ttlMs);
     const holders = replies.filter(([result]) => result === 1).length;
     if (holders < this.quorum.majority) return false;
     if (holders < replies.length) await this.replicate(entry, ttlMs);
@@ -155,7 +155,7 @@ export class ClientLocks {
 
   /** Puts a lock on servers that were away when it was granted, so that it outlasts the failure of another one. */
   private async replicate(entry: LockRecord["entry"], ttlMs: number): Promise<void> {
-    await askAll(this.quorum, pathOf(entry.targets), "install", entry.id, textOf(entry), ttlMs);
+    await askAll(this.quorum, errorPathOf(entry.targets), "install", entry.id, formatEntry(entry), ttlMs);
     // A release removes the file first. So it either follows this `install`, or shows here.
     if (!(await this.records.isThere(entry.id))) await releaseAll(this.quorum, entry, "ends");
   }
@@ -178,7 +178,7 @@ export class ClientLocks {
   async find(id: LeaseId): Promise<HeldLock | undefined> {
     const record = await this.records.recordOf(id);
     if (!record) return undefined;
-    const line = await look(this.quorum, id, pathOf(record.entry.targets));
+    const line = await getLease(this.quorum, id, errorPathOf(record.entry.targets));
     // `recordOf` may remember a file that another replica has removed.
     if (!line || !(await this.records.isThere(id))) return undefined;
     return { record, remainingMs: line.remainingMs };
@@ -192,11 +192,11 @@ export class ClientLocks {
       throw new LockEndedError({ lockId: id });
     const { record } = kept;
     if (await this.prolong(record, ttlMs)) return { record, remainingMs: ttlMs };
-    const path = pathOf(record.entry.targets);
+    const path = errorPathOf(record.entry.targets);
     const nowMs = (await this.records.kept(id))?.touchedMs ?? Number.POSITIVE_INFINITY;
     if (nowMs - kept.touchedMs + performance.now() - askedMs < kept.ttlMs) {
       // By its file, the lock has neither expired nor been ended. So the servers have forgotten it.
-      const replies = await askAll(this.quorum, path, "install", id, textOf(record.entry), ttlMs);
+      const replies = await askAll(this.quorum, path, "install", id, formatEntry(record.entry), ttlMs);
       const isHeld = replies.filter(([result]) => result === 1).length >= this.quorum.majority;
       if (isHeld && (await this.records.isThere(id))) return { record, remainingMs: ttlMs };
     }
@@ -209,7 +209,7 @@ export class ClientLocks {
     const record = await this.records.recordOf(id);
     if (record) return record.identity === identity && (await this.end(record, "releases")) !== undefined;
     // A replica may have removed the file and died before it told the lock servers.
-    const { entry } = (isLockId(id) && (await look(this.quorum, id, ""))) || { entry: undefined };
+    const { entry } = (isLockId(id) && (await getLease(this.quorum, id, ""))) || { entry: undefined };
     if (!entry?.owner.isClientLock) return false;
     await releaseAll(this.quorum, entry, "releases");
     return true;
@@ -220,7 +220,7 @@ export class ClientLocks {
    * had ended before.
    */
   async end({ entry }: LockRecord, why: string): Promise<LockRow | undefined> {
-    const line = await look(this.quorum, entry.id, pathOf(entry.targets));
+    const line = await getLease(this.quorum, entry.id, errorPathOf(entry.targets));
     const removed = await this.records.remove([entry.id]);
     await releaseAll(this.quorum, entry, why);
     return removed.length > 0 ? line : undefined;
@@ -257,7 +257,7 @@ export class ClientLocks {
   }
 
   /** Throws unless one more lock fits, beside those that the caller's `waiting` requests may get. */
-  private async checkRoom(permit: Permit, waiting: number): Promise<void> {
+  private async checkQuota(permit: Permit, waiting: number): Promise<void> {
     const { shares, records } = this;
     const { identity } = permit;
     const limit = this.limits.callerLocksMax || Number.POSITIVE_INFINITY;
@@ -265,7 +265,7 @@ export class ClientLocks {
     let own = all.filter((record) => record.identity === identity);
     if (own.length + waiting >= (identity ? Math.min(limit, shares.share) : limit)) {
       // The file of an expired lock stays for a while, and must not count.
-      const held = new Set((await everyone(this.quorum)).map(({ entry }) => entry.id));
+      const held = new Set((await listLeases(this.quorum)).map(({ entry }) => entry.id));
       own = own.filter(({ entry }) => held.has(entry.id));
     }
     if (own.length + waiting >= limit)
@@ -282,8 +282,8 @@ export class ClientLocks {
   async clean(nowMs = 0): Promise<number> {
     let removed = 0;
     for (const { entry } of await this.records.all()) {
-      const path = pathOf(entry.targets);
-      if (await look(this.quorum, entry.id, path)) continue;
+      const path = errorPathOf(entry.targets);
+      if (await getLease(this.quorum, entry.id, path)) continue;
       const targets = entry.targets.map((target) => ({ ...target, mode: "exclusive" as const }));
       const owner = { ...entry.owner, party: entry.owner.party || ulid(), operation: "", isClientLock: false };
       const request = { targets, path, waitMs: 0, signal: new AbortController().signal, owner };

@@ -13,7 +13,7 @@ export interface LockFeedLimits {
   readonly watchHeartbeatMs: number;
 }
 
-export interface ToldEvent extends LockEvent {
+export interface FeedEvent extends LockEvent {
   readonly token: string;
   /** The file of a client's lock. */
   readonly record: LockRecord | undefined;
@@ -36,10 +36,10 @@ export class LockFeed {
     private readonly records: LockRecords,
     private readonly limits: LockFeedLimits,
   ) {
-    const tell = (event: LockEvent): void => {
+    const notify = (event: LockEvent): void => {
       for (const watcher of this.watchers) watcher.push(event);
     };
-    this.tracker = new Tracker(leases.quorum, records, limits.watchPollMs, tell);
+    this.tracker = new Tracker(leases.quorum, records, limits.watchPollMs, notify);
   }
 
   /**
@@ -50,7 +50,7 @@ export class LockFeed {
     isResumed: boolean,
     signal: AbortSignal,
     isWanted: (line: LockRow) => boolean,
-  ): AsyncGenerator<ToldEvent> {
+  ): AsyncGenerator<FeedEvent> {
     const { lockEventsMax, watchHeartbeatMs } = this.limits;
     const nonce = randomBytes(9).toString("base64url");
     const queue = new Queue(lockEventsMax, () => this.tracker.held(), isWanted);
@@ -59,10 +59,10 @@ export class LockFeed {
       await this.tracker.begin();
       queue.start(isResumed);
       // Each watch counts by itself, so that a token tells nothing of events that its caller does not see.
-      for (let told = 1; ; told++) {
+      for (let reported = 1; ; reported++) {
         const event = await queue.next(watchHeartbeatMs, signal);
         if (event === undefined) return;
-        yield { ...event, record: await this.recordOf(event), token: `v1.${nonce}.${told}` };
+        yield { ...event, record: await this.recordOf(event), token: `v1.${nonce}.${reported}` };
       }
     } finally {
       this.watchers.delete(queue);

@@ -5,7 +5,7 @@ import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 
 /** A held lock or lease, with the requests that wait for it and the operation that uses it. */
-export interface Listed {
+export interface ListedLock {
   readonly line: LockRow;
   /** Sorted by rank. */
   readonly waiters: readonly LockRow[];
@@ -14,7 +14,7 @@ export interface Listed {
 }
 
 /** Lists all that is held, sorted by first path, each with the requests that wait for it. */
-export function listing(lines: readonly LockRow[]): Listed[] {
+export function listing(lines: readonly LockRow[]): ListedLock[] {
   const held = lines.filter(({ state }) => state === "holding");
   const byPath = new Map<string, LockRow[]>();
   for (const line of held)
@@ -33,16 +33,16 @@ export function listing(lines: readonly LockRow[]): Listed[] {
 }
 
 /** The position in a listing: the path of the first target, then the id. A page continues from it. */
-export const placeOf = ({ entry }: LockRow): readonly [path: string, id: string] => [
+export const positionOf = ({ entry }: LockRow): readonly [path: string, id: string] => [
   entry.targets[0]?.path ?? "",
   entry.id,
 ];
 
 function byFirstPath(left: LockRow, right: LockRow): number {
-  return comparePlaces(placeOf(left), placeOf(right));
+  return comparePositions(positionOf(left), positionOf(right));
 }
 
-export function comparePlaces(left: readonly [string, string], right: readonly [string, string]): number {
+export function comparePositions(left: readonly [string, string], right: readonly [string, string]): number {
   return byText(left[0], right[0]) || byText(left[1], right[1]);
 }
 

@@ -3,7 +3,7 @@ import type { LeaseId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { type Name, succeeded, type Volume } from "../../volume/volume.js";
-import { type LockServer, textOf, tuplesOf } from "../leases/server.js";
+import { formatEntry, type LockServer, tuplesOf } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 import { listServer } from "../leases/view.js";
 import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record.js";
@@ -178,7 +178,7 @@ export class LockRecords {
       const kept = await this.kept(entry.id);
       const leftMs = kept ? kept.touchedMs + kept.ttlMs + marginMs - Date.now() : 0;
       if (!kept || leftMs <= 0) continue;
-      await server.ask("install", entry.id, textOf(entry), Math.ceil(Math.min(kept.ttlMs, leftMs)));
+      await server.ask("install", entry.id, formatEntry(entry), Math.ceil(Math.min(kept.ttlMs, leftMs)));
       // A replica that ends a lock removes its file first and its entry on this server second. So either that removal
       // follows this `install`, or this check finds the file gone.
       if (!(await this.isThere(entry.id))) await server.ask("release", entry.id, "ends", "[]");

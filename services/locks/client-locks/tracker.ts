@@ -2,8 +2,8 @@ import type { LeaseId } from "../../model/operation.js";
 import type { Quorum } from "../leases/quorum.js";
 import { type EventListener, type LockRow, type LockServer, parseRow } from "../leases/server.js";
 import type { LockEvent } from "./event.js";
+import { listLeases } from "./lease-queries.js";
 import type { LockRecords } from "./records.js";
-import { everyone } from "./seen.js";
 
 /** All servers grant a request within this time. An older grant came from a vote that failed, and was taken back. */
 const VOTE_MS = 2_000;
@@ -41,7 +41,7 @@ export class Tracker implements EventListener {
     private readonly quorum: Quorum,
     private readonly records: LockRecords,
     private readonly pollMs: number,
-    private readonly tell: (event: LockEvent) => void,
+    private readonly notify: (event: LockEvent) => void,
   ) {}
 
   *held(): Generator<LockRow> {
@@ -59,7 +59,7 @@ export class Tracker implements EventListener {
     await this.ended;
     for (const server of this.quorum.servers) this.ending.push(await server.listen(this));
     try {
-      this.takeAll(await everyone(this.quorum));
+      this.takeAll(await listLeases(this.quorum));
     } catch (error) {
       this.beginning = undefined;
       throw error;
@@ -80,7 +80,7 @@ export class Tracker implements EventListener {
   private poll(): void {
     clearTimeout(this.timer);
     this.timer = setTimeout(() => {
-      this.look()
+      this.reconcile()
         .catch(() => {
           this.isBehind = true;
         })
@@ -130,7 +130,7 @@ export class Tracker implements EventListener {
     const votes = [...known.grantedMs.values()].filter((grantedMs) => nowMs - grantedMs < VOTE_MS).length;
     if (known.state === "holding" || votes < this.quorum.majority) return;
     known.state = "holding";
-    this.tell({ kind: "ACQUIRED", line: known.line });
+    this.notify({ kind: "ACQUIRED", line: known.line });
   }
 
   private waits(server: LockServer, line: LockRow): void {
@@ -138,7 +138,7 @@ export class Tracker implements EventListener {
     known.waitsAt.add(server);
     if (known.state !== undefined) return;
     known.state = "waiting";
-    this.tell({ kind: "WAIT_STARTED", line: known.line });
+    this.notify({ kind: "WAIT_STARTED", line: known.line });
   }
 
   private ends(server: LockServer, id: LeaseId, what: string): void {
@@ -153,22 +153,22 @@ export class Tracker implements EventListener {
     if (state === "holding" ? why !== "ends" : why === "circles" || why === "leaves") this.over[1].add(id);
     if (state === "holding") {
       this.known.delete(id);
-      if (why === "breaks") this.tell({ kind: "BROKEN", line, reason });
-      else this.tell({ kind: why === "ends" ? "EXPIRED" : "RELEASED", line });
+      if (why === "breaks") this.notify({ kind: "BROKEN", line, reason });
+      else this.notify({ kind: why === "ends" ? "EXPIRED" : "RELEASED", line });
     } else if (why === "circles") {
       this.known.delete(id);
-      this.tell({ kind: "DEADLOCK", line, parties: partiesOf(reason) });
+      this.notify({ kind: "DEADLOCK", line, parties: partiesOf(reason) });
     } else if (why === "leaves" || known.grantedMs.size + known.waitsAt.size === 0) {
       this.known.delete(id);
-      if (state === "waiting") this.tell({ kind: "WAIT_ENDED", line });
+      if (state === "waiting") this.notify({ kind: "WAIT_ENDED", line });
     }
   }
 
   /** Polls the lock tables. A difference that shows twice in a row was not reported, and is corrected. */
-  private async look(): Promise<void> {
+  private async reconcile(): Promise<void> {
     const before = new Set(this.known.values());
     this.over = [this.over[1], new Set()];
-    const listed = (await everyone(this.quorum)).filter((line) => !this.isOver(line));
+    const listed = (await listLeases(this.quorum)).filter((line) => !this.isOver(line));
     const lines = new Map(listed.map((line) => [line.entry.id, line]));
     for (const server of this.quorum.servers) if (server.isConnected) this.away.delete(server);
     if (this.isBehind) return this.beginAnew([...lines.values()]);
@@ -182,7 +182,7 @@ export class Tracker implements EventListener {
       else if (known.state === "holding" && (await this.mayLast(id))) return this.beginAnew([...lines.values()]);
       else {
         this.known.delete(id);
-        if (known.state) this.tell({ kind: known.state === "holding" ? "EXPIRED" : "WAIT_ENDED", line: known.line });
+        if (known.state) this.notify({ kind: known.state === "holding" ? "EXPIRED" : "WAIT_ENDED", line: known.line });
       }
     }
     // Notes new entries. If their events do not come, the next polls report them.
@@ -194,8 +194,8 @@ export class Tracker implements EventListener {
     const before = known.state;
     known.state = line.state;
     known.missing = 0;
-    if (line.state === "holding") this.tell({ kind: "ACQUIRED", line });
-    else if (before === undefined) this.tell({ kind: "WAIT_STARTED", line });
+    if (line.state === "holding") this.notify({ kind: "ACQUIRED", line });
+    else if (before === undefined) this.notify({ kind: "WAIT_STARTED", line });
   }
 
   /**
@@ -209,7 +209,7 @@ export class Tracker implements EventListener {
   private beginAnew(lines: readonly LockRow[]): void {
     this.isBehind = false;
     this.takeAll(lines);
-    this.tell({ kind: "GAP" });
+    this.notify({ kind: "GAP" });
   }
 
   private takeAll(lines: readonly LockRow[]): void {

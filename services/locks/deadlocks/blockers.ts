@@ -86,8 +86,8 @@ export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
   id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);
 
 function* ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Target, which: "nearest" | "all") {
-  const place = firstIndex(waiters.length, (at) => !goesBefore(waiters[at]!.entry, entry));
-  for (let at = place - 1; at >= 0; at--) {
+  const position = firstIndex(waiters.length, (at) => !goesBefore(waiters[at]!.entry, entry));
+  for (let at = position - 1; at >= 0; at--) {
     const { entry: other, target: theirs } = waiters[at] as QueuedTarget;
     if (!conflict(theirs, target)) continue;
     yield { entry: other, isHeld: false, target };

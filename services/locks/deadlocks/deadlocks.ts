@@ -26,9 +26,9 @@ export class Deadlocks {
   ) {}
 
   /** Looks for deadlocks once, if a request here has waited long enough. Returns how many waits it ended. */
-  async look(signal: AbortSignal): Promise<number> {
+  async detect(signal: AbortSignal): Promise<number> {
     try {
-      return await this.lookTwice(signal);
+      return await this.detectAndConfirm(signal);
     } catch (error) {
       // Without a majority of the servers, the waits end by themselves with this error.
       if (error instanceof LockUnavailableError) return 0;
@@ -36,7 +36,7 @@ export class Deadlocks {
     }
   }
 
-  private async lookTwice(signal: AbortSignal): Promise<number> {
+  private async detectAndConfirm(signal: AbortSignal): Promise<number> {
     const isDue = [...this.leases.waiting()].some(
       ({ waitedMs, mayDeadlock, entry }) =>
         waitedMs > this.limits.deadlockAfterMs && (mayDeadlock || entry.under !== ""),
@@ -49,8 +49,8 @@ export class Deadlocks {
     // The servers are read one after the other, so one look may combine states that never existed together. What two
     // looks show alike existed all the time between them.
     const states = new Map(before.map(({ entry, state }) => [entry.id, state]));
-    const steady = (await listAll(this.leases.quorum)).filter(({ entry, state }) => states.get(entry.id) === state);
-    const graph = waitGraph(steady);
+    const stable = (await listAll(this.leases.quorum)).filter(({ entry, state }) => states.get(entry.id) === state);
+    const graph = waitGraph(stable);
     return this.end(this.ownOf(graph), graph);
   }
 

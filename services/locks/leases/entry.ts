@@ -62,7 +62,7 @@ export const isPathLease = (id: string): boolean => id[id.indexOf(".") + 1] === 
 /** Whether it is a replica's lease on the whole volume. */
 export const isKeptTreeLease = (id: string): boolean => id[id.indexOf(".") + 1] === "v";
 
-export type State = "holding" | "waiting";
+export type LeaseState = "holding" | "waiting";
 
 /** The path of an entry that locks one path alone, exclusively, and belongs to no party and no client's lock. */
 export function soloPath({ targets, under, owner }: Omit<LockEntry, "id" | "rank">): FilePath | undefined {

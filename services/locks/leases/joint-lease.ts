@@ -8,7 +8,7 @@ import { pathTarget } from "./target.js";
  * Thrown when the volume's lease stops lending while a request collects several paths. The request gives back what it
  * has, and asks the lock servers for all paths at once.
  */
-export class NotLentError extends Error {}
+export class NoSubleaseError extends Error {}
 
 /**
  * The sorted paths of a request that locks several single paths exclusively, with no party and no client's lock;
@@ -30,7 +30,7 @@ export function alonePaths({
  * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such requests cannot
  * deadlock. Returns undefined when that lease is not here, or ends meanwhile.
  */
-export async function borrow(
+export async function takeSubleases(
   acquire: (request: LeaseRequest) => Promise<HeldLease>,
   paths: readonly FilePath[],
   request: LeaseRequest,
@@ -43,7 +43,7 @@ export async function borrow(
     return jointLease(holds);
   } catch (error) {
     for (const hold of holds) hold.release();
-    if (error instanceof NotLentError || (error instanceof LockTimeoutError && waitMs < request.waitMs))
+    if (error instanceof NoSubleaseError || (error instanceof LockTimeoutError && waitMs < request.waitMs))
       return undefined;
     throw error;
   }

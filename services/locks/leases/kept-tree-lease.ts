@@ -4,8 +4,8 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { LockEntry, Owner } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
-import { LentLease } from "./lent-lease.js";
 import type { Quorum } from "./quorum.js";
+import { Sublease } from "./sublease.js";
 
 export interface KeptTreeLimits {
   /** Its term: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables the lease. */
@@ -33,7 +33,7 @@ const LAST = 1 / 10;
  * changes borrow single paths from it and ask no lock server.
  *
  * - none: `KeptTrees` asks for the lease once the lock servers grant one path after the other.
- * - lending: `lend` gives out paths. Unused for `leaseKeepMs`, the lease is given back.
+ * - lending: `sublease` gives out paths. Unused for `leaseKeepMs`, the lease is given back.
  * - ending: another replica wants something, so nothing more is lent. The lease is given back when the last loan ends.
  *   A change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
  * - lost: the term ran out. All loans end at once.
@@ -45,9 +45,9 @@ export class KeptTreeLease {
   private asking: LockEntry | undefined;
   private taking: Promise<void> | undefined;
   private grantedMs = 0;
-  private readonly loans = new Set<LentLease>();
+  private readonly subleases = new Set<Sublease>();
   /** Loans that have a lease on their own path by now. */
-  private readonly detached = new Set<LentLease>();
+  private readonly detached = new Set<Sublease>();
   /** Whether lending has stopped because another replica waits. */
   private isEnding = false;
   private isWantedEarly = false;
@@ -63,10 +63,10 @@ export class KeptTreeLease {
     readonly tree: FilePath | "",
     private readonly quorum: Quorum,
     private readonly limits: KeptTreeLimits,
-    /** Makes the entry for the whole tree or, with `lent`, for a path whose loan gets a lease of its own. */
-    private readonly newEntry: (lent?: { readonly path: FilePath; readonly owner: Owner }) => LockEntry,
+    /** Makes the entry for the whole tree or, with `subleased`, for a path whose loan gets a lease of its own. */
+    private readonly newEntry: (subleased?: { readonly path: FilePath; readonly owner: Owner }) => LockEntry,
     /** Called for each loan that ended early, with the lease. */
-    private readonly onLost: (loan: LentLease) => void,
+    private readonly onLost: (sublease: Sublease) => void,
     /** Called when lending stops. */
     private readonly onEnding: () => void,
   ) {
@@ -109,7 +109,7 @@ export class KeptTreeLease {
   /** Waits for an attempt under way. Returns whether paths can be lent. */
   async ready(): Promise<boolean> {
     await this.taking;
-    return this.isLending();
+    return this.canSublease();
   }
 
   private async take(): Promise<void> {
@@ -147,24 +147,24 @@ export class KeptTreeLease {
   }
 
   /** Lends the path to one operation, which must release it; undefined when nothing is lent. */
-  lend(path: FilePath): LentLease | undefined {
+  sublease(path: FilePath): Sublease | undefined {
     const { held } = this;
-    if (!held || !this.isLending()) return undefined;
-    const loan = new LentLease(path, held, this);
-    this.loans.add(loan);
-    return loan;
+    if (!held || !this.canSublease()) return undefined;
+    const sublease = new Sublease(path, held, this);
+    this.subleases.add(sublease);
+    return sublease;
   }
 
   /** Whether paths can be lent; with `held`, whether they can still be lent from that lease. */
-  isLending(held = this.held): boolean {
+  canSublease(held = this.held): boolean {
     if (!held || this.held !== held || this.isEnding) return false;
     return held.remainingMs > this.termMs * LAST;
   }
 
-  takeBack(loan: LentLease): void {
+  takeBack(sublease: Sublease): void {
     this.usedMs = performance.now();
-    this.detached.delete(loan);
-    if (this.loans.delete(loan) && this.isEnding) this.endIfUnused();
+    this.detached.delete(sublease);
+    if (this.subleases.delete(sublease) && this.isEnding) this.endIfUnused();
   }
 
   /** Called when another replica waits for `id`. Returns false if that is not this lease. */
@@ -198,30 +198,32 @@ export class KeptTreeLease {
     if (this.held !== held) return;
     setTimeout(() => {
       if (this.held !== held) return;
-      void Promise.allSettled([...this.loans].map((loan) => this.detach(loan))).then(() => this.detachSoon(held));
+      void Promise.allSettled([...this.subleases].map((sublease) => this.detach(sublease))).then(() =>
+        this.detachSoon(held),
+      );
     }, DETACH_MS).unref();
   }
 
   /** Gets a lease on its own path for a change that still runs. No other replica can have one meanwhile. */
-  private async detach(loan: LentLease): Promise<void> {
-    const { path, user: owner } = loan;
+  private async detach(sublease: Sublease): Promise<void> {
+    const { path, user: owner } = sublease;
     if (!owner) return;
     const entry = this.newEntry({ path, owner });
     const vote = await this.quorum.acquire(entry, 0);
     if (vote.is !== "granted") return;
     const own = new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, this.limits.leaseMs, path);
-    if (!this.loans.delete(loan)) {
+    if (!this.subleases.delete(sublease)) {
       void own.release(); // the change ended meanwhile
       return;
     }
-    this.detached.add(loan);
-    loan.own = own;
-    own.lost.addEventListener("abort", () => this.onLost(loan), { once: true });
+    this.detached.add(sublease);
+    sublease.own = own;
+    own.lost.addEventListener("abort", () => this.onLost(sublease), { once: true });
     if (this.isEnding) this.endIfUnused();
   }
 
   private endIfUnused(): void {
-    if (this.loans.size > 0) return;
+    if (this.subleases.size > 0) return;
     if (this.hasRival || !this.isMakingWay) this.putOff();
     this.forget();
   }
@@ -250,7 +252,7 @@ export class KeptTreeLease {
       // Renewals also say that another replica waits, in case the message was lost.
       if (this.held === held && held.wantedRank !== Number.POSITIVE_INFINITY) this.end();
       if (this.held !== held) return;
-      const isUsed = this.loans.size > 0 || performance.now() - this.usedMs < leaseKeepMs;
+      const isUsed = this.subleases.size > 0 || performance.now() - this.usedMs < leaseKeepMs;
       if (isUsed || this.isEnding) this.watch(held);
       else this.forget();
     }, leaseKeepMs).unref();
@@ -258,11 +260,11 @@ export class KeptTreeLease {
 
   private lose(held: GrantedLease): void {
     if (this.held !== held) return;
-    const lost = [...this.loans];
-    this.loans.clear();
+    const lost = [...this.subleases];
+    this.subleases.clear();
     this.putOff();
     this.forget();
-    for (const loan of lost) this.onLost(loan);
+    for (const sublease of lost) this.onLost(sublease);
   }
 
   lastOperationOf(path: FilePath): OperationId | undefined {

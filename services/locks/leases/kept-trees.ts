@@ -38,8 +38,8 @@ export class KeptTrees {
 
   /** The lease from which `path` can be lent. */
   over(path: FilePath): KeptTreeLease | undefined {
-    if (this.whole.isLending()) return this.whole;
-    for (const tree of treesOver(path)) if (this.known.get(tree)?.isLending()) return this.known.get(tree);
+    if (this.whole.canSublease()) return this.whole;
+    for (const tree of treesOver(path)) if (this.known.get(tree)?.canSublease()) return this.known.get(tree);
     return undefined;
   }
 

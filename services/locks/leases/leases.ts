@@ -6,7 +6,7 @@ import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { isKeptTreeLease, isPathLease, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
-import { alonePaths, borrow, NotLentError } from "./joint-lease.js";
+import { alonePaths, NoSubleaseError, takeSubleases } from "./joint-lease.js";
 import { KeptTreeLease } from "./kept-tree-lease.js";
 import { KeptTrees } from "./kept-trees.js";
 import { type LeaseLimits, queueMs } from "./lease-limits.js";
@@ -18,7 +18,7 @@ import { acquireReading } from "./reading.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
 import { LockServer, type Safety } from "./server.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
-import { Waiter, type Waiting } from "./waiter.js";
+import { Waiter, type WaitingRequest } from "./waiter.js";
 
 export type { HeldLease, LeaseRequest };
 
@@ -83,10 +83,10 @@ export class Leases {
           tree,
           this.quorum,
           limits,
-          (lent) => this.entries.ownEntry(tree, this.incarnation, lent),
-          (loan) => this.queues.lose(loan.path, loan),
+          (subleased) => this.entries.ownEntry(tree, this.incarnation, subleased),
+          (sublease) => this.queues.lose(sublease.path, sublease),
           () => {
-            for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.wake();
+            for (const waiter of this.waiters.values()) if (waiter.isSubleaseOnly) waiter.wake();
           },
         ),
     );
@@ -113,7 +113,7 @@ export class Leases {
    * - LOCK_UNAVAILABLE when no majority of the servers answers, or none may vote within `waitMs`, as while
    *   a cluster moves the keys;
    * - LOCK_LOST when the lock under which it acts has ended;
-   * - the signal's reason when the caller is gone, and the error passed to `Waiting.fail`.
+   * - the signal's reason when the caller is gone, and the error passed to `WaitingRequest.fail`.
    */
   async acquire(request: LeaseRequest): Promise<HeldLease> {
     const several = request.isShortLived ? alonePaths(request) : undefined;
@@ -121,17 +121,23 @@ export class Leases {
     const rank = this.entries.rankOf(request);
     if (!several && !request.read?.length) return this.acquireOne(request, rank);
     const timed = { ...request, sinceMs: performance.now() };
-    const lent = (each: LeaseRequest) => this.acquireOne(each, rank, true);
-    const borrowed = several && (await this.trees.ready(several)) && (await borrow(lent, several, timed));
-    if (borrowed) return borrowed;
+    const subleased = (each: LeaseRequest) => this.acquireOne(each, rank, true);
+    const sublease = several && (await this.trees.ready(several)) && (await takeSubleases(subleased, several, timed));
+    if (sublease) return sublease;
     return request.read?.length
       ? acquireReading(this.acquireOne.bind(this), timed, rank)
       : this.acquireOne(timed, rank);
   }
 
-  private async acquireOne(request: LeaseRequest, rank: number, isLentOnly = false): Promise<HeldLease> {
+  private async acquireOne(request: LeaseRequest, rank: number, isSubleaseOnly = false): Promise<HeldLease> {
     const entry = this.entries.entryOf(request, rank, this.incarnation);
-    const waiter = new Waiter(entry, this.quorum.majority, request.isShortLived ?? false, isLentOnly, request.sinceMs);
+    const waiter = new Waiter(
+      entry,
+      this.quorum.majority,
+      request.isShortLived ?? false,
+      isSubleaseOnly,
+      request.sinceMs,
+    );
     const path = soloPath(entry);
     this.waiters.set(entry.id, waiter);
     if (path) this.queues.join(path, waiter);
@@ -151,15 +157,15 @@ export class Leases {
     let { waitMs } = request;
     for (;;) {
       if (waiter.failure) throw waiter.failure;
-      if (waiter.isLentOnly && !waiter.handed && !(path && this.trees.over(path))) throw new NotLentError();
+      if (waiter.isSubleaseOnly && !waiter.handed && !(path && this.trees.over(path))) throw new NoSubleaseError();
       signal.throwIfAborted();
       const { handed } = waiter;
       if (handed && handed.remainingMs > 0) return this.use(waiter, path, handed);
       if (handed && path) this.refuse(waiter, path, handed);
       const mayAsk = path === undefined || this.queues.mayAsk(path, waiter);
-      const mayBorrow = mayAsk && waiter.isShortLived && path !== undefined && !this.queues.isAskedFor(path, waiter);
-      const lent = mayBorrow ? this.trees.over(path)?.lend(path) : undefined;
-      const held = lent ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
+      const maySublease = mayAsk && waiter.isShortLived && path !== undefined && !this.queues.isAskedFor(path, waiter);
+      const subleased = maySublease ? this.trees.over(path)?.sublease(path) : undefined;
+      const held = subleased ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
       if (held) return this.use(waiter, path, held);
       if (waitMs < waiter.leastWaitMs) {
         waitMs = waiter.leastWaitMs;
@@ -169,7 +175,7 @@ export class Leases {
       if (waitedMs >= waitMs && !waiter.handed)
         throw timeoutOf(waiter, path && this.queues.first(path, 1)[0], request.path, waitedMs);
       // Jitter keeps replicas that lost the same race from meeting again.
-      const againMs = mayAsk ? this.lookMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
+      const againMs = mayAsk ? this.pollMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
       await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
       waiter.arm();
     }
@@ -194,7 +200,7 @@ export class Leases {
     const isFirst = !waiter.hasAsked;
     if (isFirst) this.askers += 1;
     waiter.hasAsked = true;
-    const queuedMs = waitMs > 0 ? queueMs({ ...this.limits, wakeUpMsMax: this.lookMs }) : 0;
+    const queuedMs = waitMs > 0 ? queueMs({ ...this.limits, wakeUpMsMax: this.pollMs }) : 0;
     const asked = this.quorum.acquire(entry, queuedMs);
     if (isFirst) onAsking?.();
     const vote = await asked;
@@ -230,10 +236,10 @@ export class Leases {
   }
 
   /** After how long a waiter asks again by itself. */
-  private get lookMs(): number {
+  private get pollMs(): number {
     const { wakeUpMsMax, leaseMs, commandTimeoutMs } = this.limits;
-    const lookMsMax = Math.max(wakeUpMsMax, (leaseMs - commandTimeoutMs) / 3);
-    return Math.min(lookMsMax, wakeUpMsMax * Math.max(1, this.askers / ASKERS_MAX));
+    const pollMsMax = Math.max(wakeUpMsMax, (leaseMs - commandTimeoutMs) / 3);
+    return Math.min(pollMsMax, wakeUpMsMax * Math.max(1, this.askers / ASKERS_MAX));
   }
 
   private use(waiter: Waiter, path: FilePath | undefined, held: PathLease): HeldLease {
@@ -310,7 +316,7 @@ export class Leases {
   }
 
   /** The requests that wait at this replica. */
-  *waiting(): Generator<Waiting> {
+  *waiting(): Generator<WaitingRequest> {
     for (const waiter of this.waiters.values()) {
       const { entry, sinceMs, mayDeadlock } = waiter;
       const waitedMs = performance.now() - sinceMs;
@@ -319,7 +325,7 @@ export class Leases {
   }
 
   /** The first `count` requests that wait here for `path` alone, in their order. */
-  waitingFor(path: FilePath, count: number): readonly Pick<Waiting, "entry" | "fail">[] {
+  waitingFor(path: FilePath, count: number): readonly Pick<WaitingRequest, "entry" | "fail">[] {
     return this.queues.first(path, count);
   }
 

@@ -38,18 +38,18 @@ export class NewEntries {
   }
 
   /**
-   * The entry of a lease for the replica itself: on a tree; or, with `lent`, on one path of it that a running
+   * The entry of a lease for the replica itself: on a tree; or, with `subleased`, on one path of it that a running
    * change already uses. That one has the lowest rank, since no waiter may go before it.
    */
   ownEntry(
     tree: FilePath | "",
     incarnation: string,
-    lent?: { readonly path: FilePath; readonly owner: Owner },
+    subleased?: { readonly path: FilePath; readonly owner: Owner },
   ): LockEntry {
-    const owner = lent?.owner ?? { ...NOBODY, incarnation, sinceMs: Date.now() };
-    const id = this.newId(lent ? "p" : "v");
-    const targets = [lent ? pathTarget(lent.path) : subtreeTarget(tree)];
-    return { id, targets, rank: lent ? 1 : this.arrivalUs(), under: "", owner };
+    const owner = subleased?.owner ?? { ...NOBODY, incarnation, sinceMs: Date.now() };
+    const id = this.newId(subleased ? "p" : "v");
+    const targets = [subleased ? pathTarget(subleased.path) : subtreeTarget(tree)];
+    return { id, targets, rank: subleased ? 1 : this.arrivalUs(), under: "", owner };
   }
 
   /** `kind` makes the id tell `areCompatible` what the lease is for. */

@@ -5,7 +5,7 @@ import { RedisFailure } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { until } from "../../model/waiting.js";
 import { type LockEntry, soloPath } from "./entry.js";
-import { type LockRow, type LockServer, parseRow, type Reply, textOf, tuplesOf } from "./server.js";
+import { formatEntry, type LockRow, type LockServer, parseRow, type Reply, tuplesOf } from "./server.js";
 import type { Target } from "./target.js";
 
 /** Redlock's own allowance for clocks that run at different speeds: a hundredth of the term and two milliseconds. */
@@ -14,7 +14,7 @@ const DRIFT_MS = 2;
 const REACHED_STEP_MS = 5;
 
 /** Until when to rely on a lease that was asked for at `askedMs` with a term of `termMs`, by the monotonic clock. */
-export const endOf = (askedMs: number, termMs: number): number => askedMs + termMs * (1 - DRIFT_FACTOR) - DRIFT_MS;
+export const leaseEndOf = (askedMs: number, termMs: number): number => askedMs + termMs * (1 - DRIFT_FACTOR) - DRIFT_MS;
 
 export interface Granted {
   readonly is: "granted";
@@ -128,12 +128,12 @@ export class Quorum {
   async acquire(entry: LockEntry, waitMs: number, termMs = this.termMs): Promise<Vote> {
     this.sendReleases();
     const askedMs = performance.now();
-    const text = textOf(entry);
+    const text = formatEntry(entry);
     const asking: Asking = { entry, text, waitMs, termMs, replies: [], without: new Set(), failures: [] };
     this.asking.set(entry.id, asking);
     try {
       const lock = await this.redlock.acquire([entry.id], termMs, { retryCount: 0 });
-      return { is: "granted", lock, endsMs: this.endOf(askedMs, asking), wanted: wantedOf(asking) };
+      return { is: "granted", lock, endsMs: this.leaseEndOf(askedMs, asking), wanted: wantedOf(asking) };
     } catch (error) {
       return this.refusal(asking, error);
     } finally {
@@ -172,7 +172,7 @@ export class Quorum {
       lock.expiration = Number.POSITIVE_INFINITY;
       const renewed = await this.redlock.extend(lock, termMs, { retryCount: 0 });
       const missing = Promise.all(renewed.attempts).then(() => [...asking.without]);
-      return { lock: renewed, endsMs: this.endOf(askedMs, asking), wanted: wantedOf(asking), missing };
+      return { lock: renewed, endsMs: this.leaseEndOf(askedMs, asking), wanted: wantedOf(asking), missing };
     } catch (error) {
       const isMinority = grants(asking.replies).length > 0 && asking.without.size < this.majority;
       throw isMinority ? new SplitRenewalError([...asking.without]) : error;
@@ -186,7 +186,7 @@ export class Quorum {
    * such server after the other would leave the lease with a minority. These servers count from the next renewal on.
    */
   async replicate(entry: LockEntry, missing: readonly LockServer[], termMs: number): Promise<void> {
-    const text = textOf(entry);
+    const text = formatEntry(entry);
     await Promise.allSettled(missing.map((server) => server.ask("replicate", entry.id, text, termMs)));
   }
 
@@ -196,12 +196,12 @@ export class Quorum {
   }
 
   /** A lease under another one ends with that one. */
-  private endOf(askedMs: number, { entry, termMs, replies }: Asking): number {
+  private leaseEndOf(askedMs: number, { entry, termMs, replies }: Asking): number {
     const ends =
       entry.under === ""
         ? []
-        : grants(replies).map(([, , remainingMs]) => endOf(askedMs, Math.max(0, Number(remainingMs))));
-    return Math.min(endOf(askedMs, termMs), ...ends);
+        : grants(replies).map(([, , remainingMs]) => leaseEndOf(askedMs, Math.max(0, Number(remainingMs))));
+    return Math.min(leaseEndOf(askedMs, termMs), ...ends);
   }
 
   private async vote(server: LockServer, verb: (typeof VERBS)[number], id: LeaseId): Promise<number> {

@@ -4,9 +4,9 @@ import type { Redis } from "ioredis";
 import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import { SingleFlight } from "../../model/serial.js";
+import { AutoPipeline } from "../../redis/auto-pipeline.js";
 import { type Connect, failingFast } from "../../redis/connecting.js";
-import { Gathering } from "../../redis/gathering.js";
-import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
+import { RedisErrors, reconnectToPrimary } from "../../redis/errors.js";
 import type { LockEntry, Owner } from "./entry.js";
 import { LOCK_TABLE_SCRIPT } from "./script.js";
 import type { Mode, Scope, Target } from "./target.js";
@@ -61,14 +61,14 @@ export interface LockRow {
 }
 
 const SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
-const BLESS_RETRY_MS = 50;
+const ADMIT_RETRY_MS = 50;
 const PROBE_MS = 100;
 
 /**
  * One lock server, with a connection for commands and one for messages.
  *
  * - away: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
- * - forgetful: it answers, but may have lost leases in a restart, flush or failover. `bless` repeats until it may vote.
+ * - forgetful: it answers, but may have lost leases in a restart, flush or failover. `admitVoter` repeats until it may vote.
  * - voting: `votingRun` names the life of the Redis process in which it votes. `ask` notices when that is over.
  */
 export class LockServer {
@@ -80,7 +80,7 @@ export class LockServer {
   private silent = false;
   private silentFromMs = 0;
   private connections = 0;
-  private readonly blessing = new SingleFlight();
+  private readonly admission = new SingleFlight();
   private readonly eventListeners = new Set<EventListener>();
   private isClosed = false;
   private readonly clock = new Clock();
@@ -88,9 +88,9 @@ export class LockServer {
    * Names the period in which the server may not vote, and says when this replica first saw it, by the monotonic clock.
    */
   private waiting = { since: "", fromMs: 0 };
-  private readonly gathering: Gathering;
+  private readonly gathering: AutoPipeline;
   private readonly name: RedisServer;
-  private readonly trouble: Trouble;
+  private readonly errors: RedisErrors;
   /** The error with which the server refuses the commands that would let it vote. */
   private refusal: RedisFailure | undefined;
 
@@ -107,23 +107,23 @@ export class LockServer {
     this.prefix = `safefile:{${volumeId}}:lock:`;
     this.name = redisServer(url);
     this.client = connect(url, { ...failingFast(limits.commandTimeoutMs), reconnectOnError: reconnectToPrimary() });
-    this.trouble = new Trouble(this.name, this.client, onError);
+    this.errors = new RedisErrors(this.name, this.client, onError);
     const begin = (): void => {
       this.connections += 1;
       this.silent = false;
       this.votingRun = undefined;
-      this.bless();
+      this.admitVoter();
     };
     if (this.client.status === "ready") begin();
     this.client.on("ready", begin);
     // No limit of retries: a server that is unreachable at the start must be listened to once it is back.
     this.subscriber = connect(url, { maxRetriesPerRequest: null });
-    new Trouble(this.name, this.subscriber, onError);
+    new RedisErrors(this.name, this.subscriber, onError);
     this.subscriber.on("message", (channel: string, message: string) => {
       if (channel === `${this.prefix}e`) for (const each of this.eventListeners) each.event(this, message);
       else this.hear(message);
     });
-    this.gathering = new Gathering(this.client);
+    this.gathering = new AutoPipeline(this.client);
     this.subscriber.on("close", () => {
       for (const each of this.eventListeners) each.missed(this);
     });
@@ -170,7 +170,7 @@ export class LockServer {
   /** Runs one verb of the script. Throws RedisFailure or NotVotingError. */
   async ask(verb: Verb, ...args: (string | number)[]): Promise<Reply> {
     if (verb === "acquire" || verb === "replicate") {
-      if (this.silent) throw this.trouble.of(new Error("timed out"));
+      if (this.silent) throw this.errors.of(new Error("timed out"));
       if (!this.votingRun && this.refusal) throw this.refusal;
       if (!this.votingRun) throw new NotVotingError(`Redis at ${this.name} may not vote yet`);
       args.unshift(this.votingRun);
@@ -180,7 +180,7 @@ export class LockServer {
     this.clock.read(askedMs, reply[1], performance.now());
     if (reply[0] === -1) {
       this.votingRun = undefined;
-      this.bless();
+      this.admitVoter();
       throw new NotVotingError(`Redis at ${this.name} has forgotten what was granted`);
     }
     return reply;
@@ -196,8 +196,8 @@ export class LockServer {
 
   /** After a timeout, no request waits for this server until it has answered a probe. */
   private noteSilence(error: unknown): RedisFailure {
-    const failure = this.trouble.of(error);
-    this.trouble.tell(failure);
+    const failure = this.errors.of(error);
+    this.errors.reportFailure(failure);
     if (failure.code === "TIMEOUT" && !this.silent) {
       this.silent = true;
       this.silentFromMs = performance.now();
@@ -222,20 +222,20 @@ export class LockServer {
   }
 
   /** Lets the server vote as soon as that is safe: when no lease that it may have forgotten can still be held. */
-  private bless(): void {
-    void this.blessing.run(() => this.untilBlessed().catch((error: Error) => this.onError(error)));
+  private admitVoter(): void {
+    void this.admission.run(() => this.untilAdmitted().catch((error: Error) => this.onError(error)));
   }
 
-  private async untilBlessed(): Promise<void> {
+  private async untilAdmitted(): Promise<void> {
     let isFirst = true;
     while (!this.isClosed && this.client.status === "ready") {
       try {
-        if (await this.isBlessed(isFirst)) return;
+        if (await this.isAdmitted(isFirst)) return;
         isFirst = false;
       } catch (error) {
         this.noteRefusal(error); // it may be silent only for a moment
       }
-      await sleep(BLESS_RETRY_MS, undefined, { ref: false });
+      await sleep(ADMIT_RETRY_MS, undefined, { ref: false });
     }
   }
 
@@ -245,17 +245,17 @@ export class LockServer {
       return;
     }
     if (error.isReply) this.refusal = error;
-    this.trouble.tell(error);
+    this.errors.reportFailure(error);
   }
 
   /**
    * Checks once whether the server may vote. The time for which it may not is measured by this process's monotonic
    * clock: the server's own may be set right after a restart, which would end the time early.
    */
-  private async isBlessed(isFirst: boolean): Promise<boolean> {
+  private async isAdmitted(isFirst: boolean): Promise<boolean> {
     const { connections } = this;
     const info = await this.client.info("server").catch((error: unknown) => {
-      throw this.trouble.of(error);
+      throw this.errors.of(error);
     });
     const run = runOf(info);
     let [isReady, , since] = await this.ask("bless", run, "look");
@@ -294,7 +294,8 @@ class Clock {
   private toUs = Number.POSITIVE_INFINITY;
 
   read(askedMs: number, serverUs: number, answeredMs: number): void {
-    const [fromUs, toUs] = [serverUs - answeredMs * 1000, serverUs - askedMs * 1000];
+    const fromUs = serverUs - answeredMs * 1000;
+    const toUs = serverUs - askedMs * 1000;
     this.fromUs = Math.max(this.fromUs, fromUs);
     this.toUs = Math.min(this.toUs, toUs);
     if (this.fromUs > this.toUs) [this.fromUs, this.toUs] = [fromUs, toUs];
@@ -308,7 +309,7 @@ class Clock {
 const runOf = (info: unknown): string => /^run_id:([0-9a-f]{40})\r?$/m.exec(String(info))?.[1] ?? "";
 
 /** Formats an entry for the lock table. */
-export function textOf({ targets, rank, under, owner }: LockEntry): string {
+export function formatEntry({ targets, rank, under, owner }: LockEntry): string {
   return JSON.stringify({ r: rank, u: under, p: owner.party, t: tuplesOf(targets), o: owner });
 }
 

@@ -7,7 +7,7 @@ import type { LockRow, LockServer } from "./server.js";
 const OTHERS_MS = 3;
 
 /** A request that waits, as the deadlock detection sees it. */
-export interface Waiting {
+export interface WaitingRequest {
   readonly entry: LockEntry;
   readonly waitedMs: number;
   /** Whether some party may hold leases while it waits for others: without one there is no deadlock cycle. */
@@ -36,7 +36,7 @@ export class Waiter {
   unavailable: unknown;
   /** The holder or waiter in the way, as far as this replica saw it. */
   blocker: LockRow | undefined;
-  /** See `Waiting.mayDeadlock`. */
+  /** See `WaitingRequest.mayDeadlock`. */
   mayDeadlock = false;
   /**
    * Least time to wait, even if the caller gave less: the lease in the way may be given back as soon as its replica
@@ -54,7 +54,7 @@ export class Waiter {
     /**
      * Whether its request holds other paths already. Then it must not wait for another replica: that could deadlock.
      */
-    readonly isLentOnly: boolean,
+    readonly isSubleaseOnly: boolean,
     readonly sinceMs = performance.now(),
   ) {}
 

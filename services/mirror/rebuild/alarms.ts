@@ -4,13 +4,17 @@ import type { Manifest } from "../../history/manifest/manifest.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Fingerprints } from "../../model/fingerprints.js";
 import { isWithin } from "../../model/path.js";
-import { cureOf, openAlarmsIn } from "../../model/snapshot.js";
+import { openAlarmsIn, restoreCommandOf } from "../../model/snapshot.js";
 import { ignoreDamagedPack } from "../../storage/journal/packed.js";
-import type { Plan, Selection } from "./plan.js";
+import type { RebuildPlan, RebuildSelection } from "./plan.js";
 import { timeText } from "./report.js";
 
 /** Stores which files the plan leaves other than their heads, so that no capture takes them for damage. */
-export async function noteOwnDifferences(archive: Archive, { tree }: Selection, plan: Plan): Promise<void> {
+export async function noteOwnDifferences(
+  archive: Archive,
+  { tree }: RebuildSelection,
+  plan: RebuildPlan,
+): Promise<void> {
   if (tree === "" && plan.behindHeads === 0) return;
   const table = new Fingerprints();
   const collect = async (): Promise<void> => {
@@ -25,12 +29,12 @@ export async function noteOwnDifferences(archive: Archive, { tree }: Selection, 
 }
 
 /** One line for each open alarm of the rebuilt state. */
-export const alarmLinesOf = ({ manifest, snapshot }: Selection & { readonly manifest: Manifest }): string[] =>
+export const alarmLinesOf = ({ manifest, snapshot }: RebuildSelection & { readonly manifest: Manifest }): string[] =>
   openAlarmsIn(manifest.snapshots ?? []).map(({ good, incident, finding }) => {
     const isBefore = snapshot && snapshot.id <= good.id && isWithin(good.path, snapshot.path);
     const next = isBefore
       ? `The written snapshot is from before the damage. \`safefile close-incident ${incident}\` ends the alarm.`
-      : `The live files may hold the damage. Start a replica, then run \`${cureOf(good)}\`.`;
+      : `The live files may hold the damage. Start a replica, then run \`${restoreCommandOf(good)}\`.`;
     const what = `${JSON.stringify(good.path || ".")} has an open alarm of ${timeText(finding.timeMs)}`;
     return `ALARM: ${what}, whose good state is the snapshot ${good.name}. ${next}`;
   });

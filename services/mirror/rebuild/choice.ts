@@ -1,7 +1,7 @@
 import { allOf } from "../../model/each.js";
 import { MirrorDamagedError } from "../blocks.js";
 import { holds, type Inventory, isForeignObject, type MirrorReader } from "../reader.js";
-import { filesOf, type MirrorFile, type State, type StateName } from "../state.js";
+import { filesOf, type MirrorFile, type MirrorState, type StateName } from "../state.js";
 import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
 import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
@@ -18,8 +18,8 @@ export interface Criteria {
   readonly otherWay: string;
 }
 
-export interface Choice {
-  readonly state: State;
+export interface StateChoice {
+  readonly state: MirrorState;
   /** That of the newest state that reads. */
   readonly newestFloor: number;
   /** Says why a newer state that fits was passed over. */
@@ -37,7 +37,7 @@ interface Incomplete {
  * The newest state that fits, and whose packs and objects are all there. Throws RebuildRefusedError if there is none, or
  * if it has less than what is left of a newer one: then a person chooses between two losses.
  */
-export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<Choice> {
+export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<StateChoice> {
   const { asOfMs = Number.POSITIVE_INFINITY, snapshot, otherWay } = wanted;
   const names = await reader.names();
   if (names.length === 0)
@@ -94,7 +94,7 @@ export async function chooseState(reader: MirrorReader, wanted: Criteria, report
 const isMissed = (file: MirrorFile, inventory: Inventory): boolean =>
   !file.name.endsWith(".heads") && !holds(inventory, file);
 
-function revisionsOf({ manifest }: State, missing: readonly MirrorFile[]): number {
+function revisionsOf({ manifest }: MirrorState, missing: readonly MirrorFile[]): number {
   const gone = new Set(missing.map(({ name }) => name));
   const left = manifest.packs.filter(({ name }) => !gone.has(name));
   return left.reduce((sum, { counts, changes }) => sum + (counts?.revisions ?? changes), 0);
@@ -115,7 +115,7 @@ function asDamage(error: unknown): Error | undefined {
   throw error;
 }
 
-async function newestFloorOf(reader: MirrorReader, chosen: State, names: readonly StateName[]): Promise<number> {
+async function newestFloorOf(reader: MirrorReader, chosen: MirrorState, names: readonly StateName[]): Promise<number> {
   const newer = names.filter(({ key }) => key > chosen.key);
   for await (const { state } of opened(reader, newer))
     if (!(state instanceof Error)) return state.manifest.epochFloor ?? 0;

@@ -3,12 +3,12 @@ import { ancestorsOf, type FilePath, parentOf } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import { volumeUser } from "../../volume/user.js";
-import type { Plan } from "./plan.js";
+import type { RebuildPlan } from "./plan.js";
 
 type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readonly mtimeNs: bigint | undefined };
 
 /** The directories of a plan, with the parents that have no revision. They get their rights after all is in them. */
-export class Directories {
+export class PlannedDirectories {
   /** Each comes after its parent. */
   readonly paths: readonly FilePath[];
   /** How many have no revision. */
@@ -16,7 +16,7 @@ export class Directories {
   /** "unread" until the record is found. Without it, a directory stays closed to other users. */
   private readonly recorded = new Map<FilePath, Recorded | "unread">();
 
-  constructor({ entries, emptied }: Plan) {
+  constructor({ entries, emptied }: RebuildPlan) {
     const all = new Set(emptied.flatMap((path) => [path, ...ancestorsOf(path)]));
     for (const [path, { type }] of entries) {
       if (type === "directory") this.recorded.set(path, "unread");

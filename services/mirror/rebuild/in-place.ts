@@ -7,10 +7,10 @@ import { makeDirectories } from "../../storage/recovery/directories.js";
 import { livingReplica } from "../../storage/recovery/living-replica.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
-import { continueMirror, wasOffered } from "../lineage.js";
+import { DamagedStore } from "../damaged-store.js";
+import { continueMirror, hasIntent } from "../lineage.js";
 import { isOutOfReach, type MirrorReader } from "../reader.js";
-import type { State, StateName } from "../state.js";
-import { StoreRemains } from "../store-remains.js";
+import type { MirrorState, StateName } from "../state.js";
 import { many, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
 
@@ -21,7 +21,7 @@ const EPOCHS_AHEAD_MAX = 1_000_000_000;
 const NAMED_MAX = 100;
 
 /** Throws RebuildRefusedError unless the store is lost, or lacks what `state` has. Changes nothing. */
-export async function assertReplaceable(volume: Volume, state: State, watchMs: number): Promise<void> {
+export async function assertReplaceable(volume: Volume, state: MirrorState, watchMs: number): Promise<void> {
   const other = await livingReplica(volume, watchMs);
   if (other) throw new RebuildRefusedError(`A replica (${other}) serves it. Stop all replicas first.`);
   const { volumeId } = (await formatLeft(volume)) ?? state.format;
@@ -30,12 +30,12 @@ export async function assertReplaceable(volume: Volume, state: State, watchMs: n
       `It holds the volume ${volumeId}, and the mirror holds ${state.format.volumeId}. ` +
         "Check both arguments. To replace that volume's history, move its .safefile out of the directory first.",
     );
-  const current = await new StoreRemains(volume).manifest();
-  if (volume.roots && current && numberOf(current.name) >= state.epoch && (await wasOffered(volume, state)))
+  const current = await new DamagedStore(volume).manifest();
+  if (volume.roots && current && numberOf(current.name) >= state.epoch && (await hasIntent(volume, state)))
     throw new RebuildRefusedError("Its history root is no older than the mirror. Leave out --from.");
   if (!current || numberOf(current.name) < state.epoch) return;
   // An older copy that has been served since may have any epoch. But it has offered neither this state nor a later one.
-  if (current.name !== state.manifestName && !(await wasOffered(volume, state))) return;
+  if (current.name !== state.manifestName && !(await hasIntent(volume, state))) return;
   throw new RebuildRefusedError(
     "Its own history is no older than the mirror's. `safefile restore` brings lost files back from it, " +
       "and `safefile-server repair` fetches damaged parts of it from the mirror.",
@@ -43,10 +43,10 @@ export async function assertReplaceable(volume: Volume, state: State, watchMs: n
 }
 
 /** The changes after `state` that the old journals still name. */
-export async function lostChangesOf(volume: Volume, state: State): Promise<string[]> {
+export async function lostChangesOf(volume: Volume, state: MirrorState): Promise<string[]> {
   const lines: string[] = [];
   let count = 0;
-  for await (const { timeMs, changes } of new StoreRemains(volume).recordsSince(state.endMs))
+  for await (const { timeMs, changes } of new DamagedStore(volume).recordsSince(state.endMs))
     for (const { path, revision } of changes)
       if (++count <= NAMED_MAX)
         lines.push(`revision ${revision} of ${JSON.stringify(path)} of ${timeText(timeMs)}: the mirror lacks it`);
@@ -68,11 +68,11 @@ export interface MirrorEnd {
   readonly url: string;
   readonly last: StateName;
   /** The newest state that reads. */
-  readonly newest: State;
+  readonly newest: MirrorState;
 }
 
 /** `reader` reads the current objects of the mirror. */
-export async function endOf(reader: MirrorReader, chosen: State): Promise<MirrorEnd> {
+export async function mirrorEndOf(reader: MirrorReader, chosen: MirrorState): Promise<MirrorEnd> {
   const later = (await reader.names(undefined, chosen.key)).filter(
     ({ epoch }) => epoch < chosen.epoch + EPOCHS_AHEAD_MAX,
   );
@@ -87,7 +87,11 @@ export async function endOf(reader: MirrorReader, chosen: State): Promise<Mirror
 }
 
 /** Lets the next replica go on with the old mirror and the old keys in Redis, whose index it builds anew. */
-export async function continueVolume(volume: Volume, chosen: State, { url, last, newest }: MirrorEnd): Promise<void> {
+export async function continueVolume(
+  volume: Volume,
+  chosen: MirrorState,
+  { url, last, newest }: MirrorEnd,
+): Promise<void> {
   // The shipper would put these back.
   for (const file of newest.schedules)
     if (!chosen.schedules.some(({ place }) => place === file.place)) await new ScheduleFiles(volume).addTombstone(file);

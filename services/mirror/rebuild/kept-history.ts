@@ -28,8 +28,8 @@ import { RebuildMark } from "../../storage/recovery/rebuild-mark.js";
 import { RepairMark } from "../../storage/recovery/repair-mark.js";
 import { inHistory } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
+import { DamagedStore } from "../damaged-store.js";
 import { readPackedMs } from "../packed-time.js";
-import { StoreRemains } from "../store-remains.js";
 import { firstManifest, installManifest, markClosed } from "./first-manifest.js";
 import { many, type RebuildReport, timeText } from "./report.js";
 import { RebuildRefusedError } from "./request.js";
@@ -44,7 +44,7 @@ const list = async (volume: Volume, directory: string): Promise<string[]> =>
 /** The id of the volume whose history this is. Throws RebuildRefusedError if it cannot be the source of a rebuild. */
 export async function idOfHistory(history: Volume, historyPath: string): Promise<string> {
   const mark = await readHistoryMark({ history });
-  if (mark && (await new StoreRemains(history).manifest())) return mark.volumeId;
+  if (mark && (await new DamagedStore(history).manifest())) return mark.volumeId;
   throw new RebuildRefusedError(
     `${historyPath} holds no history that reads. Mount it, or name the mirror with --from.`,
   );
@@ -102,7 +102,7 @@ export async function continueHistory(
   volume: Volume,
   report: RebuildReport,
 ): Promise<{ timeMs: number; schedules: number }> {
-  const { manifest } = (await new StoreRemains(volume).manifest()) ?? assert.fail("the manifest was read before");
+  const { manifest } = (await new DamagedStore(volume).manifest()) ?? assert.fail("the manifest was read before");
   const timeMs = await wholeUntilMs(volume, manifest);
   await markClosed(volume, (await chainsOn(volume)).map(incarnationOfChain));
   for (const directory of [PACKS_DIRECTORY, MANIFESTS, inHistory(volume, "fenced")]) {

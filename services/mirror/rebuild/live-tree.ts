@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { ListedPack } from "../../history/manifest/manifest.js";
 import { isPackDamage } from "../../history/packs/failures.js";
-import { isBorrowed, PackDamagedError, type PackedBody, type Piece } from "../../history/packs/pack.js";
+import { isDelta, PackDamagedError, type PackedBody, type Piece } from "../../history/packs/pack.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { Layouts } from "../../history/store/layouts.js";
@@ -14,9 +14,9 @@ import type { Filler } from "../../volume/fill/filler.js";
 import type { FillStep } from "../../volume/fill/job.js";
 import type { Attributes } from "../../volume/volume.js";
 import { stepAttributesOf } from "../../volume/xattr-writes.js";
-import { Directories } from "./directories.js";
-import type { Plan } from "./plan.js";
-import type { Progress, RebuildReport } from "./report.js";
+import { PlannedDirectories } from "./directories.js";
+import type { RebuildPlan } from "./plan.js";
+import type { RebuildProgress, RebuildReport } from "./report.js";
 
 /** One job of a thread. A larger file travels in parts of this size. */
 const TRIP_BYTES = 2 * 1024 * 1024;
@@ -37,7 +37,7 @@ interface Share {
   hasLosses: boolean;
 }
 
-export interface Written {
+export interface WrittenTree {
   readonly files: number;
   readonly links: number;
   readonly directories: number;
@@ -62,30 +62,31 @@ export interface LiveTreeParts {
  * links, and last the rights and times of directories. So no link exists while files are written, and other users see no unfinished tree.
  */
 export class LiveTree {
-  private readonly directories: Directories;
+  private readonly directories: PlannedDirectories;
   private readonly layouts: Layouts;
   private readonly links: FillStep[] = [];
   /** By `hardLinkId`: the name that is written. */
   private readonly firstNames = new Map<string, FilePath>();
   private readonly furtherNames: (PackedFile & { readonly of: FilePath })[] = [];
   private readonly counts = { files: 0, sizeBytes: 0, unowned: 0 };
-  private readonly progress: Progress;
+  private readonly progress: RebuildProgress;
 
   /** Takes each entry out of `plan` when it has found its record. */
   constructor(
     private readonly parts: LiveTreeParts,
-    private readonly plan: Plan,
+    private readonly plan: RebuildPlan,
   ) {
     const { archive, report } = parts;
-    this.directories = new Directories(plan);
+    this.directories = new PlannedDirectories(plan);
     this.layouts = new Layouts(archive.packs, archive.manifests.known.manifest);
-    let [files, sizeBytes] = [0, 0];
+    let files = 0;
+    let sizeBytes = 0;
     for (const entry of plan.entries.values())
       if (entry.type === "file") [files, sizeBytes] = [files + 1, sizeBytes + entry.sizeBytes];
     this.progress = report.begin("write", files, sizeBytes);
   }
 
-  async write(): Promise<Written> {
+  async write(): Promise<WrittenTree> {
     const { directories, links, parts } = this;
     const made = await this.inOrder(directories.paths.map((path) => ({ is: "directory", path })));
     await this.writeFiles();
@@ -124,7 +125,7 @@ export class LiveTree {
   private async writeFiles(): Promise<void> {
     // All lanes draw from one generator. A lane that fails closes it, which ends the others.
     const trips = this.trips();
-    const lane = async (): Promise<void> => {
+    const worker = async (): Promise<void> => {
       for await (const { share, files } of trips) {
         const [first] = files as [PackedFile];
         const done = await (isLarge(first) ? this.writeLarge(first, share) : this.writeSmall(files, share));
@@ -134,7 +135,7 @@ export class LiveTree {
       }
     };
     // Two more than threads, so that the next trips are read while those write.
-    await allOf(Array.from({ length: this.parts.filler.threads + 2 }, lane));
+    await allOf(Array.from({ length: this.parts.filler.threads + 2 }, worker));
   }
 
   /** A name that cannot become a hard link is written as a file of its own. */
@@ -306,7 +307,7 @@ const bytesOf = (files: readonly PackedFile[]): number =>
 function tripsOf(files: readonly PackedFile[]): PackedFile[][] {
   const placed = files.map((file) => {
     // A file's last piece is its own more often than its first, which many may share.
-    const last = file.body === "lost" || isBorrowed(file.body) ? undefined : file.body.at(-1);
+    const last = file.body === "lost" || isDelta(file.body) ? undefined : file.body.at(-1);
     return { file, block: last?.block ?? -1 };
   });
   placed.sort((left, right) => left.block - right.block || (left.file.path < right.file.path ? -1 : 1));

@@ -2,8 +2,8 @@ import { entryOf } from "../../history/heads/entry.js";
 import { changeIn } from "../../history/packs/packed-change.js";
 import type { Archive } from "../../history/store/archive.js";
 import { WINDOW } from "../../history/store/window.js";
+import type { RevisionId } from "../../model/delta.js";
 import { batchesOf, eachOf } from "../../model/each.js";
-import type { RevisionId } from "../../model/loan.js";
 import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { isPackedBy, type SnapshotState, SnapshotStates } from "../../past/snapshot-states.js";
@@ -16,7 +16,7 @@ import type { RebuildReport } from "./report.js";
 const LOOKUPS_PARALLEL = 16;
 
 /** The revision that a live path gets. */
-export interface Wanted {
+export interface PlannedRevision {
   readonly revision: number;
   readonly type: "file" | "link" | "directory";
   readonly sizeBytes: number;
@@ -26,24 +26,28 @@ export interface Wanted {
 }
 
 /** Which revision each live path gets. No entry lies below a file or a link. */
-export interface Plan {
-  readonly entries: Map<FilePath, Wanted>;
+export interface RebuildPlan {
+  readonly entries: Map<FilePath, PlannedRevision>;
   /** Directories without a revision that may have no entry. */
   readonly emptied: readonly FilePath[];
   /** How many paths have another revision in the snapshot than their newest. */
   readonly behindHeads: number;
 }
 
-export interface Selection {
+export interface RebuildSelection {
   readonly tree: FilePath | "";
   /** Decides for the paths that are part of it. All others get their newest revision. */
   readonly snapshot: Snapshot | undefined;
 }
 
 /** Reads the head tables, and for a snapshot the records of the paths that may have changed since. */
-export async function planOf(archive: Archive, { tree, snapshot }: Selection, report: RebuildReport): Promise<Plan> {
+export async function planRebuild(
+  archive: Archive,
+  { tree, snapshot }: RebuildSelection,
+  report: RebuildReport,
+): Promise<RebuildPlan> {
   const progress = report.begin("plan");
-  const entries = new Map<FilePath, Wanted>();
+  const entries = new Map<FilePath, PlannedRevision>();
   const want = ({ path, type, revision, sizeBytes, mtimeNs, timeMs }: HeadEntry, isOfSnapshot: boolean): void => {
     if (type !== "nothing" && type !== "forgotten")
       entries.set(path, { revision, type, sizeBytes, mtimeNs, timeMs, isOfSnapshot });
@@ -96,7 +100,7 @@ async function searched(archive: Archive, { generation }: Snapshot, path: FilePa
   return record && changeIn({ record }).revision === revision ? { record, change: changeIn({ record }) } : undefined;
 }
 
-export const hasEntryIn = ({ entries }: Plan, tree: string): boolean =>
+export const hasEntryIn = ({ entries }: RebuildPlan, tree: string): boolean =>
   [...entries.keys()].some((path) => isWithin(path, tree));
 
 /** The heads of `tree`, and of the directories above it, which have their own rights. */
@@ -112,7 +116,7 @@ async function* headsAround(archive: Archive, tree: FilePath | ""): AsyncGenerat
  * Another program may have put a directory in the place of a file or link, or the other way round, and no capture has
  * recorded the deletion. Then heads contradict each other, and the later one tells what was there.
  */
-function dropReplaced(entries: Map<FilePath, Wanted>, report: RebuildReport): void {
+function dropReplaced(entries: Map<FilePath, PlannedRevision>, report: RebuildReport): void {
   const replaced = new Set<FilePath>();
   const lost = new Map<FilePath, number>();
   for (const [path, entry] of entries) {
@@ -130,5 +134,5 @@ function dropReplaced(entries: Map<FilePath, Wanted>, report: RebuildReport): vo
     report.say(`left out: what lay in ${JSON.stringify(path)} before it was a file or link. Its history is kept`);
 }
 
-const isLater = (one: Wanted, other: Wanted): boolean =>
+const isLater = (one: PlannedRevision, other: PlannedRevision): boolean =>
   one.isOfSnapshot === other.isOfSnapshot ? one.timeMs > other.timeMs : one.isOfSnapshot;

@@ -18,13 +18,14 @@ import { MirrorReader } from "../reader.js";
 import { openStore } from "../stores/open-store.js";
 import { type MirrorSource, type MirrorStore, VersionsRefusedError } from "../stores/store.js";
 import { noteOwnDifferences } from "./alarms.js";
-import { type Choice, chooseState } from "./choice.js";
-import { Fetching } from "./fetching.js";
+import { chooseState, type StateChoice } from "./choice.js";
+import { RebuildFetcher } from "./fetcher.js";
 import { firstManifest, installManifest } from "./first-manifest.js";
-import { assertReplaceable, continueVolume, endOf, lostChangesOf } from "./in-place.js";
+import { assertReplaceable, continueVolume, lostChangesOf, mirrorEndOf } from "./in-place.js";
 import { continueHistory, idOfHistory, inspectTree } from "./kept-history.js";
-import { LiveTree, type Written } from "./live-tree.js";
-import { hasEntryIn, type Plan, planOf, type Selection } from "./plan.js";
+import { LiveTree, type WrittenTree } from "./live-tree.js";
+import { hasEntryIn, planRebuild, type RebuildPlan, type RebuildSelection } from "./plan.js";
+import { type InPlaceTakeover, type RebuildCheckpoint, RebuildDirectory, type Site } from "./rebuild-directory.js";
 import { type RebuildReport, timeText } from "./report.js";
 import {
   optionsOf,
@@ -34,7 +35,6 @@ import {
   timeAskedFor,
   treeAskedFor,
 } from "./request.js";
-import { type Note, type Site, type Takeover, Workplace } from "./workplace.js";
 import { WrittenPacks } from "./written-packs.js";
 
 export interface RebuildSettings extends Site {
@@ -44,9 +44,9 @@ export interface RebuildSettings extends Site {
 }
 
 const WATCH_MS = 10_000;
-const NOTHING_WRITTEN: Written = { files: 0, links: 0, directories: 0, sizeBytes: 0, unrecorded: 0, unowned: 0 };
+const NOTHING_WRITTEN: WrittenTree = { files: 0, links: 0, directories: 0, sizeBytes: 0, unrecorded: 0, unowned: 0 };
 
-export interface Rebuilt extends Written, Selection, Pick<Plan, "behindHeads"> {
+export interface RebuiltVolume extends WrittenTree, RebuildSelection, Pick<RebuildPlan, "behindHeads"> {
   /** The volume has all that was acknowledged before this time. */
   readonly timeMs: number;
   readonly manifest: Manifest;
@@ -105,7 +105,7 @@ async function sourceAt(store: MirrorStore, asOfMs: number, report: RebuildRepor
 
 /** The steps that do not depend on the source. */
 class Rebuild {
-  protected readonly tree: Selection["tree"];
+  protected readonly tree: RebuildSelection["tree"];
 
   constructor(
     protected readonly settings: RebuildSettings,
@@ -115,9 +115,9 @@ class Rebuild {
     this.tree = treeAskedFor(request);
   }
 
-  protected async tellOfOldStore(workplace: Workplace): Promise<void> {
-    const { volume } = workplace;
-    const old = await workplace.oldStore();
+  protected async tellOfOldStore(workDir: RebuildDirectory): Promise<void> {
+    const { volume } = workDir;
+    const old = await workDir.oldStore();
     for (const aside of old ? inEachRoot(volume, old.aside) : [])
       if (await volume.stat(volume.control(aside)))
         this.report.say(
@@ -134,8 +134,8 @@ class Rebuild {
     );
   }
 
-  protected async write(workplace: Workplace, note: Note): Promise<Rebuilt> {
-    const { volume } = workplace;
+  protected async write(workDir: RebuildDirectory, note: RebuildCheckpoint): Promise<RebuiltVolume> {
+    const { volume } = workDir;
     const { report, tree, settings } = this;
     const manifests = new Manifests(volume, () => assert.fail("reading changes no manifest"));
     const archive = new Archive(manifests, new Packs(volume, { keys: settings.keys }));
@@ -148,14 +148,14 @@ class Rebuild {
     if (keepsFiles)
       return { ...NOTHING_WRITTEN, ...facts, behindHeads: 0, rebuiltMs: await new RebuildMark(volume).timeMs() };
     await using filler = await Filler.open(settings.directory, volume.kind);
-    const plan = await planOf(archive, selection, report);
+    const plan = await planRebuild(archive, selection, report);
     if (tree !== "" && !hasEntryIn(plan, tree))
       throw new RebuildRefusedError(
         `That state has nothing at ${JSON.stringify(tree)}. Run the command with other options: it keeps what it has fetched.`,
       );
-    await workplace.writeNote(note);
+    await workDir.writeNote(note);
     await noteOwnDifferences(archive, selection, plan);
-    await using packs = new WrittenPacks(workplace, note);
+    await using packs = new WrittenPacks(workDir, note);
     const parts = { archive, filler, report, written: note.written, onWritten: packs.add.bind(packs) };
     const written = await new LiveTree(parts, plan).write();
     return { ...written, ...facts, behindHeads: plan.behindHeads };
@@ -163,28 +163,28 @@ class Rebuild {
 }
 
 class FromHistoryRoot extends Rebuild {
-  async run(): Promise<Rebuilt> {
+  async run(): Promise<RebuiltVolume> {
     const { settings, request, report } = this;
     const { directory, volumeKind, historyRoot, keys, incarnationDeadMs = WATCH_MS } = settings;
     if (historyRoot === undefined || !request.inPlace || request.asOf !== undefined)
       throw new RebuildRefusedError("Without --from, it needs --history and --in-place, and takes no --as-of.");
     const history = await openHistoryRoot({ volumeRoot: directory, volumeKind }, historyRoot);
     const volumeId = await idOfHistory(history, historyRoot).finally(() => history.close());
-    const takeover: Takeover = { volumeId, inspect: (volume) => inspectTree(volume, keys, incarnationDeadMs) };
-    await using workplace = await Workplace.openInPlace(settings, takeover, true);
-    const { volume } = workplace;
+    const takeover: InPlaceTakeover = { volumeId, inspect: (volume) => inspectTree(volume, keys, incarnationDeadMs) };
+    await using workDir = await RebuildDirectory.openInPlace(settings, takeover, true);
+    const { volume } = workDir;
     report.say(`Rebuilding from the history in ${historyRoot}.`);
-    await this.tellOfOldStore(workplace);
-    const note = (await workplace.readNote()) ?? {
+    await this.tellOfOldStore(workDir);
+    const note = (await workDir.readNote()) ?? {
       ...(await continueHistory(volume, report)),
       options: "",
       losses: [],
       written: {},
       keepsFiles: (await volume.listLive("")).length > 0,
     };
-    const rebuilt = await this.write(workplace, note);
+    const rebuilt = await this.write(workDir, note);
     report.begin("flush");
-    await workplace.finish(rebuilt.manifest);
+    await workDir.finish(rebuilt.manifest);
     return { ...rebuilt, keepsHistory: true };
   }
 }
@@ -202,37 +202,37 @@ class FromMirror extends Rebuild {
     super(settings, request, report);
   }
 
-  async run(): Promise<Rebuilt> {
+  async run(): Promise<RebuiltVolume> {
     const { choice, opened } = await this.claim();
-    await using workplace = opened;
-    await this.tellOfOldStore(workplace);
-    const fetching = new Fetching(this.reader, workplace, this.report, this.request.allowIncomplete === true);
-    const note = await this.fetch(workplace, fetching, choice);
-    const rebuilt = await this.write(workplace, note);
+    await using workDir = opened;
+    await this.tellOfOldStore(workDir);
+    const fetching = new RebuildFetcher(this.reader, workDir, this.report, this.request.allowIncomplete === true);
+    const note = await this.fetch(workDir, fetching, choice);
+    const rebuilt = await this.write(workDir, note);
     await fetching.auditTrail();
     this.report.begin("flush");
-    await workplace.finish(rebuilt.manifest);
+    await workDir.finish(rebuilt.manifest);
     return rebuilt;
   }
 
   /** A wrong URL, key, time or snapshot leaves the directory as it was. */
-  private async claim(): Promise<{ choice: Choice | undefined; opened: Workplace }> {
+  private async claim(): Promise<{ choice: StateChoice | undefined; opened: RebuildDirectory }> {
     const { directory, volumeKind, incarnationDeadMs = WATCH_MS } = this.settings;
     const { inPlace } = this.request;
-    const hasBegun = inPlace ? Workplace.hasBegunInPlace : Workplace.hasBegun;
+    const hasBegun = inPlace ? RebuildDirectory.hasBegunInPlace : RebuildDirectory.hasBegun;
     const choice = (await hasBegun(directory, volumeKind)) ? undefined : await this.choose();
-    if (!inPlace) return { choice, opened: await Workplace.open(this.settings) };
-    const takeover: Takeover | undefined = choice && {
+    if (!inPlace) return { choice, opened: await RebuildDirectory.open(this.settings) };
+    const takeover: InPlaceTakeover | undefined = choice && {
       volumeId: choice.state.format.volumeId,
       inspect: async (volume) => {
         await assertReplaceable(volume, choice.state, incarnationDeadMs);
         return await lostChangesOf(volume, choice.state);
       },
     };
-    return { choice, opened: await Workplace.openInPlace(this.settings, takeover) };
+    return { choice, opened: await RebuildDirectory.openInPlace(this.settings, takeover) };
   }
 
-  private async choose(): Promise<Choice> {
+  private async choose(): Promise<StateChoice> {
     const { snapshot, allowIncomplete = false } = this.request;
     const wanted = { asOfMs: this.asOfMs, snapshot, allowIncomplete, otherWay: otherWayOf(this.request) };
     const choice = await chooseState(this.reader, wanted, this.report);
@@ -241,10 +241,14 @@ class FromMirror extends Rebuild {
   }
 
   /** Brings the manifest and all files of a state to the volume. Until live files are written, that may be another state than before. */
-  private async fetch(workplace: Workplace, fetching: Fetching, chosen: Choice | undefined): Promise<Note> {
+  private async fetch(
+    workDir: RebuildDirectory,
+    fetching: RebuildFetcher,
+    chosen: StateChoice | undefined,
+  ): Promise<RebuildCheckpoint> {
     const { report } = this;
     const options = optionsOf(this.request);
-    const before = await workplace.readNote();
+    const before = await workDir.readNote();
     if (before) {
       this.assertSame(before, options);
       report.say(`Going on with the state of ${timeText(before.timeMs)}.`);
@@ -254,8 +258,10 @@ class FromMirror extends Rebuild {
     const { state, newestFloor, loss } = chosen ?? (await this.choose());
     report.say(`Rebuilding the state of ${timeText(state.timeMs)} from ${this.reader.store.url}.`);
     if (loss) report.lose(loss);
-    const { volume } = workplace;
-    const end = this.request.inPlace ? await endOf(new MirrorReader(this.store, this.reader.keys), state) : undefined;
+    const { volume } = workDir;
+    const end = this.request.inPlace
+      ? await mirrorEndOf(new MirrorReader(this.store, this.reader.keys), state)
+      : undefined;
     if (end && (await readVolumeId(volume)) !== state.format.volumeId)
       throw new RebuildRefusedError("The rebuild has begun with the mirror of another volume. Repeat that one.");
     // The mirror's expiry relies on generations that never go back.
@@ -281,7 +287,7 @@ class FromMirror extends Rebuild {
   }
 
   /** Live files of one state must not be mixed with those of another. */
-  private assertSame({ options, timeMs }: Note, asked: string): void {
+  private assertSame({ options, timeMs }: RebuildCheckpoint, asked: string): void {
     if (options === asked) return;
     throw new RebuildRefusedError(
       `It holds live files of the state of ${timeText(timeMs)}, from a rebuild ${options ? `with ${options}` : "without --as-of, --snapshot and --path"}. Repeat that one, or empty the directory, with its .safefile.`,

@@ -1,5 +1,5 @@
 /** How far a step of a rebuild has come. */
-export interface Progress {
+export interface RebuildProgress {
   readonly step: "search" | "fetch" | "plan" | "write" | "audit" | "flush";
   done: number;
   doneBytes: number;
@@ -10,13 +10,13 @@ export interface Progress {
 
 /** What a rebuild tells while it runs. */
 export class RebuildReport {
-  progress: Progress = { step: "search", done: 0, doneBytes: 0, total: 0, totalBytes: 0 };
+  progress: RebuildProgress = { step: "search", done: 0, doneBytes: 0, total: 0, totalBytes: 0 };
   /** How many lines "lost" there were. */
   losses = 0;
 
   constructor(readonly say: (line: string) => void) {}
 
-  begin(step: Progress["step"], total = 0, totalBytes = 0): Progress {
+  begin(step: RebuildProgress["step"], total = 0, totalBytes = 0): RebuildProgress {
     this.progress = { step, done: 0, doneBytes: 0, total, totalBytes };
     return this.progress;
   }

@@ -1,5 +1,5 @@
 import { pause } from "../../model/waiting.js";
-import type { Note, Workplace } from "./workplace.js";
+import type { RebuildCheckpoint, RebuildDirectory } from "./rebuild-directory.js";
 
 /** How much writing a kill may undo, besides the packs that are under way. */
 const NOTE_MS = 10_000;
@@ -12,8 +12,8 @@ export class WrittenPacks implements AsyncDisposable {
   private readonly loop: Promise<void>;
 
   constructor(
-    private readonly workplace: Workplace,
-    private readonly note: Note,
+    private readonly workDir: RebuildDirectory,
+    private readonly note: RebuildCheckpoint,
   ) {
     this.written = { ...note.written };
     this.loop = this.keep();
@@ -33,8 +33,8 @@ export class WrittenPacks implements AsyncDisposable {
       if (!this.isAhead) continue;
       this.isAhead = false;
       const written = { ...this.written };
-      await this.workplace.volume.syncAll();
-      await this.workplace.writeNote({ ...this.note, written });
+      await this.workDir.volume.syncAll();
+      await this.workDir.writeNote({ ...this.note, written });
     }
   }
 

@@ -41,7 +41,8 @@ export class DirectoryStore implements MirrorStore {
 
   async put(key: string, chunks: AsyncIterable<Uint8Array>, signal?: AbortSignal): Promise<void> {
     const call = this.calls("written", signal);
-    const [draft, file] = [this.at(`${DRAFTS}/${ulid()}`), this.at(key)];
+    const draft = this.at(`${DRAFTS}/${ulid()}`);
+    const file = this.at(key);
     await call(() => this.makeParents(`${DRAFTS}/`));
     const handle = await call(() => open(draft, "wx", 0o600));
     try {

@@ -14,7 +14,7 @@ const SOCKETS_MAX = 50;
 /** S3 refuses a session's token with 400, and all other keys with 403. */
 const OLD_TOKEN = ["ExpiredToken", "InvalidToken", "TokenRefreshRequired"];
 
-export type Request<T> = (client: S3Client, options: { abortSignal?: AbortSignal }) => Promise<T>;
+export type S3Request<T> = (client: S3Client, options: { abortSignal?: AbortSignal }) => Promise<T>;
 
 /** The client calls the bucket's region and STS, and NO_PROXY may name only one of them. */
 class HandlerByServer extends NodeHttpHandler {
@@ -46,12 +46,12 @@ export class S3Connection {
 
   /** Words the errors of requests. The client's pauses between attempts do not hear the signal, so this does. */
   calls(doing: Doing, signal: AbortSignal | undefined) {
-    return async <T>(request: Request<T>): Promise<T> => {
+    return async <T>(request: S3Request<T>): Promise<T> => {
       signal?.throwIfAborted();
       const answered = this.send(request, signal ? { abortSignal: signal } : {}).catch((error: unknown) => {
         throw error instanceof MirrorStoreError
           ? error
-          : new MirrorStoreError(this.location.url, doing, causeOf(error), error);
+          : new MirrorStoreError(this.location.url, doing, s3CauseOf(error), error);
       });
       return await abandoning(answered, signal);
     };
@@ -62,13 +62,13 @@ export class S3Connection {
   }
 
   /** A client keeps keys without an expiry for good. After a refusal, a new one reads their file again. */
-  private async send<T>(request: Request<T>, options: Parameters<Request<T>>[1]): Promise<T> {
+  private async send<T>(request: S3Request<T>, options: Parameters<S3Request<T>>[1]): Promise<T> {
     this.client ??= this.newClient();
     const { client } = this;
     try {
       return await request(client, options);
     } catch (error) {
-      if (![401, 403].includes(statusOf(error)) && !OLD_TOKEN.includes((error as Error).name)) throw error;
+      if (![401, 403].includes(httpStatusOf(error)) && !OLD_TOKEN.includes((error as Error).name)) throw error;
       if (this.client === client) this.client = this.newClient();
       return await request(this.client, options);
     }
@@ -98,18 +98,18 @@ export class S3Connection {
 }
 
 /** 0 where the server has not answered. */
-export const statusOf = (error: unknown): number =>
+export const httpStatusOf = (error: unknown): number =>
   (error as Partial<S3ServiceException> | undefined)?.$metadata?.httpStatusCode ?? 0;
 
-export function causeOf(error: unknown): string {
+export function s3CauseOf(error: unknown): string {
   const { name, message, code } = error as NodeJS.ErrnoException;
   // An error of the proxy may quote its URL, with the password.
   const line = (message || code || name)
     .split("\n")[0]!
     .replace(/\/\/[^/\s]*@/g, "//")
     .slice(0, 300);
-  if (error instanceof S3ServiceException) return `the server answers ${statusOf(error)} ${name}: ${line}`;
-  if (statusOf(error) >= 300) return `the server or a proxy answers ${statusOf(error)}, and not as S3 does`;
+  if (error instanceof S3ServiceException) return `the server answers ${httpStatusOf(error)} ${name}: ${line}`;
+  if (httpStatusOf(error) >= 300) return `the server or a proxy answers ${httpStatusOf(error)}, and not as S3 does`;
   if (name === "CredentialsProviderError")
     return "there are no credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or role";
   return line.startsWith("Region is missing") ? "it has no region; add ?region=NAME, or set AWS_REGION" : line;

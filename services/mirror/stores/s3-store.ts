@@ -18,7 +18,7 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import type { S3Location } from "../../config/mirror-url.js";
-import { causeOf, S3Connection, statusOf } from "./s3-connection.js";
+import { httpStatusOf, S3Connection, s3CauseOf } from "./s3-connection.js";
 import {
   MirrorFileDeniedError,
   MirrorFileMissingError,
@@ -108,7 +108,9 @@ export class S3Store implements MirrorStore {
   /** The client repeats nothing once a body has begun. So this asks for the rest of one that breaks off. */
   async *get(key: string, signal?: AbortSignal, VersionId?: string): AsyncGenerator<Uint8Array> {
     const call = this.connection.calls("read", signal);
-    let [position, sizeBytes, breaks] = [0, Number.POSITIVE_INFINITY, 0];
+    let position = 0;
+    let sizeBytes = Number.POSITIVE_INFINITY;
+    let breaks = 0;
     let IfMatch: string | undefined;
     const refused = (error: Error): undefined => {
       if (error.name === "InvalidObjectState") throw new MirrorFileUnreadableError(this.url, key, true);
@@ -141,7 +143,7 @@ export class S3Store implements MirrorStore {
         return;
       } catch (error) {
         signal?.throwIfAborted();
-        if (++breaks === BREAKS_MAX) throw new MirrorStoreError(this.url, "read", causeOf(error), error);
+        if (++breaks === BREAKS_MAX) throw new MirrorStoreError(this.url, "read", s3CauseOf(error), error);
       } finally {
         body.destroy();
       }
@@ -177,7 +179,7 @@ export class S3Store implements MirrorStore {
     for (let from: Pick<ListObjectVersionsRequest, "KeyMarker" | "VersionIdMarker"> = {}; ; ) {
       const command: ListObjectVersionsCommand = new ListObjectVersionsCommand({ ...this.pageOf(directory), ...from });
       const page = await call((s3, on) => s3.send(command, on)).catch((error: unknown) => {
-        if (from.KeyMarker || !(error instanceof MirrorStoreError) || !NO_VERSIONS.includes(statusOf(error.cause)))
+        if (from.KeyMarker || !(error instanceof MirrorStoreError) || !NO_VERSIONS.includes(httpStatusOf(error.cause)))
           throw error;
         throw new VersionsRefusedError(this.url, "listed", error.why, error.cause);
       });
@@ -186,7 +188,8 @@ export class S3Store implements MirrorStore {
         ...(page.Versions ?? []),
         ...deletions,
       ]) {
-        const [key, storedMs] = [Key.slice(this.location.prefix.length), LastModified?.getTime() ?? 0];
+        const key = Key.slice(this.location.prefix.length);
+        const storedMs = LastModified?.getTime() ?? 0;
         yield { key, id, storedMs, sizeBytes: Math.max(0, Size), isDeletion: Size < 0 };
       }
       if (page.IsTruncated === false) return;
@@ -215,7 +218,7 @@ export class S3Store implements MirrorStore {
       const listing = new ListMultipartUploadsCommand({ Bucket, Prefix });
       const listed = await call((s3, on) =>
         s3.send(listing, on).catch((error: unknown) => {
-          if (Prefix || ![400, 403, 501].includes(statusOf(error))) throw error;
+          if (Prefix || ![400, 403, 501].includes(httpStatusOf(error))) throw error;
           return undefined;
         }),
       );
@@ -235,7 +238,7 @@ export class S3Store implements MirrorStore {
   /** Bad credentials get the same statuses as an object with a foreign key. A listing tells the two apart. */
   private ofObject(key: string, signal: AbortSignal | undefined) {
     return async (error: unknown): Promise<never> => {
-      if (!(error instanceof MirrorStoreError) || !DENIED.includes(statusOf(error.cause))) throw error;
+      if (!(error instanceof MirrorStoreError) || !DENIED.includes(httpStatusOf(error.cause))) throw error;
       const { Bucket, Key: Prefix } = this.objectOf(key);
       const command = new ListObjectsV2Command({ Bucket, Prefix, MaxKeys: 1 });
       const listing = this.connection.calls("listed", signal)((s3, on) => s3.send(command, on));
@@ -275,18 +278,21 @@ function fileOf(key: string, found: _Object & Pick<HeadObjectOutput, "ArchiveSta
 
 /** A part is in memory, so that the client can send it again. The last one comes only after `chunks` has ended well. */
 async function* partsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Part> {
-  let [pieces, sizeBytes, md5, count] = [[] as Uint8Array[], 0, createHash("md5"), 0];
+  let pieces = [] as Uint8Array[];
+  let sizeBytes = 0;
+  let md5 = createHash("md5");
+  let count = 0;
   const take = (isLast: boolean): Part => {
     const part = { Body: Buffer.concat(pieces), ContentMD5: md5.digest("base64"), isLast };
     [pieces, sizeBytes, md5, count] = [[], 0, createHash("md5"), count + 1];
     return part;
   };
-  const room = (): number =>
+  const space = (): number =>
     PART_BYTES * 2 ** Math.max(0, Math.ceil((count - EQUAL_PARTS) / PARTS_A_DOUBLING)) - sizeBytes;
   for await (let rest of chunks)
     while (rest.length > 0) {
-      if (room() === 0) yield take(false);
-      const piece = rest.subarray(0, room());
+      if (space() === 0) yield take(false);
+      const piece = rest.subarray(0, space());
       rest = rest.subarray(piece.length);
       pieces.push(piece);
       md5.update(piece);

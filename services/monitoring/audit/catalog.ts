@@ -66,7 +66,8 @@ export class Catalog {
     const tail = await readSegment(this.volume, segment, -TAIL_BYTES);
     const contents = !tail || startOfLastWrite(tail) ? tail : await readSegment(this.volume, segment);
     if (!contents) return undefined;
-    const [start, last] = [startOfLastWrite(contents), contents.frames.at(-1)];
+    const start = startOfLastWrite(contents);
+    const last = contents.frames.at(-1);
     const durable = start && start.sequence > 1 ? decodeEntry(start.payload)?.previous : undefined;
     const entry = last && decodeEntry(last.payload);
     return {

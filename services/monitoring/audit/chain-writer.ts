@@ -1,9 +1,9 @@
 import { incarnationBytes } from "../../model/operation.js";
 import { SingleFlight } from "../../model/serial.js";
-import { encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
-import { isSpending, orFromReserve, unlessFull } from "../../volume/spending.js";
+import { encodeFrameHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
+import { mayUseReserve, orFromReserve, unlessFull } from "../../volume/reserve-use.js";
 import { type Handle, succeeded, type Volume } from "../../volume/volume.js";
-import { type Body, encodeEntry, hashOf, toAnchor } from "./entry.js";
+import { type Body, encodeEntry, entryHashOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, segmentLeaf } from "./segment.js";
 
 export interface RetentionLimits {
@@ -54,7 +54,7 @@ export class ChainWriter implements AsyncDisposable {
 
   append(body: Body, timeMs = Date.now()): void {
     const payload = encodeEntry(body, timeMs, this.sha256);
-    this.sha256 = hashOf(payload);
+    this.sha256 = entryHashOf(payload);
     this.sequence += 1;
     const batch = this.batchFor(timeMs);
     batch.payloads.push(payload);
@@ -99,14 +99,15 @@ export class ChainWriter implements AsyncDisposable {
   /** The reserve stands only behind a new file, so what does not fit into the open segment goes into the next one. */
   private async writeAnywhere(): Promise<void> {
     const batch = this.batches[0] as Batch;
-    if (isSpending() && this.file?.leaf === batch.leaf) await this.endSegment(batch, this.file.handle);
+    if (mayUseReserve() && this.file?.leaf === batch.leaf) await this.endSegment(batch, this.file.handle);
     await this.writeNext();
   }
 
   /** Ends the segment behind the last entry of `batch` that a failed write has left whole. Readers may have seen those. */
   private async endSegment(batch: Batch, handle: Handle): Promise<void> {
     const { sizeBytes } = await handle.stat();
-    let [count, end] = [0, batch.offset];
+    let count = 0;
+    let end = batch.offset;
     for (const { length } of batch.payloads) {
       if (end + FRAME_HEADER_BYTES + length > sizeBytes) break;
       [count, end] = [count + 1, end + FRAME_HEADER_BYTES + length];
@@ -115,7 +116,8 @@ export class ChainWriter implements AsyncDisposable {
     if (timeMs === undefined) return;
     await handle.truncate(end);
     await handle.sync();
-    const [old, leaf] = [batch.leaf, segmentLeaf(this.durableSequence + count + 1, timeMs)];
+    const old = batch.leaf;
+    const leaf = segmentLeaf(this.durableSequence + count + 1, timeMs);
     const rest = {
       ...batch,
       offset: end,
@@ -143,7 +145,7 @@ export class ChainWriter implements AsyncDisposable {
     const { durableSequence } = this;
     const id = incarnationBytes(incarnationOfChain(this.chain));
     const frames = batch.payloads.flatMap((payload, at) => [
-      encodeHeader({ type: FrameType.audit, sequence: durableSequence + at + 1, durableSequence, payload }, id),
+      encodeFrameHeader({ type: FrameType.audit, sequence: durableSequence + at + 1, durableSequence, payload }, id),
       payload,
     ]);
     const handle = this.file?.leaf === batch.leaf ? this.file.handle : await this.create(batch.leaf);

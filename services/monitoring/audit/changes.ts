@@ -24,8 +24,9 @@ export function pathsOf(
   const fits = () => changes === own || paths.reduce((sum, { length }) => sum + length, 0) <= CHARACTERS_MAX;
   if (!large || (large.changeCount <= changes.length && fits())) return { paths };
   const { trees, changeCount } = large;
-  const told = named.length <= NAMED_MAX ? named : named.filter((path) => !trees.some((tree) => isWithin(path, tree)));
-  return { paths: [...new Set([...told, ...trees])], pathCount: changeCount };
+  const reported =
+    named.length <= NAMED_MAX ? named : named.filter((path) => !trees.some((tree) => isWithin(path, tree)));
+  return { paths: [...new Set([...reported, ...trees])], pathCount: changeCount };
 }
 
 /** The first paths that a change has copied or moved from. No record has the source of a copy. */

@@ -13,7 +13,7 @@ import { succeeded } from "../../volume/volume.js";
 import type { Catalog, Chain } from "./catalog.js";
 import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
 import { pathsOf } from "./changes.js";
-import { type CallEntry, type Coverage, decodeEntry, hashOf, recoveredChainOf, toAnchor } from "./entry.js";
+import { type AuditCoverage, type CallEntry, decodeEntry, entryHashOf, recoveredChainOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, readSegment } from "./segment.js";
 
 /** The journal does not name the RPC. These are the usual ones for each kind of change. */
@@ -130,11 +130,11 @@ export class Completion {
   private async endOf({ name, segments }: Chain) {
     const recorded = new Set<string | undefined>();
     let anchor: string | undefined;
-    let coverage: Coverage | undefined;
+    let coverage: AuditCoverage | undefined;
     for (const segment of segments.toReversed()) {
       const { frames = [] } = (await readSegment(this.catalog.volume, segment)) ?? {};
       for await (const { sequence, payload } of inSlices(frames.toReversed())) {
-        anchor ??= toAnchor(name, sequence, hashOf(payload));
+        anchor ??= toAnchor(name, sequence, entryHashOf(payload));
         if (coverage && sequence <= coverage.entry) return { anchor, coverage, recorded };
         const entry = decodeEntry(payload);
         if (entry?.kind === "seal") coverage ??= entry.coverage;
@@ -151,7 +151,7 @@ export class Completion {
     const wanted = new Map(missing.map((each) => [each.entry.operation, each]));
     const committed: Missing[] = [];
     try {
-      const baton = await batons.look(path);
+      const baton = await batons.probe(path);
       for (let head = baton && (await heads.lastOf(path, baton.last)); head; ) {
         const found = wanted.get(head.record.operation);
         if (found) committed.push(found);

@@ -48,7 +48,7 @@ const CallEntry = z.object({
 export type CallEntry = z.infer<typeof CallEntry>;
 
 /** How far a chain covers the journal of its incarnation. */
-const Coverage = z.object({
+const AuditCoverage = z.object({
   /** Each committed operation up to this record of the journal has its entry, unless it is in `doubts`. */
   record: whole,
   /** The entries of later records come after this one. */
@@ -56,19 +56,19 @@ const Coverage = z.object({
   /** Operations whose outcome their replica did not learn. */
   doubts: z.array(z.string()),
 });
-export type Coverage = z.infer<typeof Coverage>;
+export type AuditCoverage = z.infer<typeof AuditCoverage>;
 
 /** Says that retention removed `chain` up to `sequence`, an entry of `lastMs`, and did so at `removedMs`. */
-const Removal = z.object({ chain: z.string(), sequence: whole, lastMs: whole, removedMs: whole });
-export type Removal = z.infer<typeof Removal>;
+const AuditRemoval = z.object({ chain: z.string(), sequence: whole, lastMs: whole, removedMs: whole });
+export type AuditRemoval = z.infer<typeof AuditRemoval>;
 
 const Body = z.discriminatedUnion("kind", [
   CallEntry,
   /** The anchors of other chains that have grown since the seal before. */
-  z.object({ kind: z.literal("seal"), anchors: z.array(z.string()), coverage: Coverage.optional() }),
+  z.object({ kind: z.literal("seal"), anchors: z.array(z.string()), coverage: AuditCoverage.optional() }),
   /** The anchor of a seal that has become durable, for watchers. */
   z.object({ kind: z.literal("anchor"), anchor: z.string() }),
-  z.object({ kind: z.literal("retention"), removals: z.array(Removal) }),
+  z.object({ kind: z.literal("retention"), removals: z.array(AuditRemoval) }),
   /** The last entry of a chain that lacks nothing. */
   z.object({ kind: z.literal("end") }),
 ]);
@@ -97,4 +97,4 @@ const CALL = Buffer.from('{"kind":"call"');
 /** Tells calls, which are nearly all entries, from the others without decoding them. */
 export const isCall = (payload: Uint8Array): boolean => CALL.equals(payload.subarray(0, CALL.length));
 
-export const hashOf = (payload: Uint8Array): string => hash("sha256", payload);
+export const entryHashOf = (payload: Uint8Array): string => hash("sha256", payload);

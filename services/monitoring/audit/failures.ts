@@ -26,14 +26,14 @@ export class Failures {
     const { identity, method, status, reason, outcome } = entry;
     const key = keyOf(entry, host);
     const count = (this.counts.get(key) ?? 0) + 1;
-    const hasRoom = count > 1 || this.counts.size < CALLERS_MAX;
-    if (hasRoom) this.counts.set(key, count);
-    if (hasRoom && count <= singlesMaxOf(entry)) {
+    const hasSpace = count > 1 || this.counts.size < CALLERS_MAX;
+    if (hasSpace) this.counts.set(key, count);
+    if (hasSpace && count <= singlesMaxOf(entry)) {
       this.record(entry);
       return;
     }
-    const sumKey = `${method} ${hasRoom ? key : reason}`;
-    const caller = hasRoom ? { identity, peer: host } : { identity: "", note: "calls of several callers" };
+    const sumKey = `${method} ${hasSpace ? key : reason}`;
+    const caller = hasSpace ? { identity, peer: host } : { identity: "", note: "calls of several callers" };
     const sum = (this.sums.get(sumKey)?.count ?? 0) + 1;
     this.sums.set(sumKey, { kind: "call", ...caller, method, paths: [], status, reason, outcome, count: sum });
   }

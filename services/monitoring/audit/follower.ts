@@ -1,7 +1,7 @@
 import { inSlices } from "../../model/event-loop.js";
 import { pause } from "../../model/waiting.js";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
-import { CHAIN, decodeEntry, type Removal } from "./entry.js";
+import { type AuditRemoval, CHAIN, decodeEntry } from "./entry.js";
 import type { RecordedCall } from "./listing.js";
 import { readSegment } from "./segment.js";
 
@@ -63,7 +63,7 @@ export class Follower {
     }
   }
 
-  private isUnread({ chain, sequence, lastMs }: Omit<Removal, "removedMs">): boolean {
+  private isUnread({ chain, sequence, lastMs }: Omit<AuditRemoval, "removedMs">): boolean {
     const reached = this.reached.get(chain);
     return reached ? reached.sequence < sequence : lastMs >= this.horizonMs;
   }

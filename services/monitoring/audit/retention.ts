@@ -1,7 +1,7 @@
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { type Catalog, type Chain, LATE_MS, type SegmentExtent } from "./catalog.js";
 import type { ChainWriter, RetentionLimits } from "./chain-writer.js";
-import { type Removal, recoveredChainOf } from "./entry.js";
+import { type AuditRemoval, recoveredChainOf } from "./entry.js";
 import { bookkeepingIn, chainDirectory } from "./segment.js";
 
 /** How many segments one round removes. Each is read first, and a replica that drains waits for the round. */
@@ -47,7 +47,7 @@ export async function applyRetention(
 }
 
 /** The furthest removal of each chain. */
-export const furthest = (removals: readonly Removal[]): Map<string, Removal> =>
+export const furthest = (removals: readonly AuditRemoval[]): Map<string, AuditRemoval> =>
   new Map(removals.toSorted((left, right) => left.sequence - right.sequence).map((each) => [each.chain, each]));
 
 /** The segments that are too old or too many, oldest first. */
@@ -75,10 +75,10 @@ async function stillNeeded(
   volume: Volume,
   old: readonly SegmentExtent[],
   chains: readonly Chain[],
-): Promise<Removal[]> {
+): Promise<AuditRemoval[]> {
   const names = new Set(chains.map(({ name }) => name));
   const startMs = Math.min(...chains.map(({ segments }) => segments[0]?.firstMs ?? 0));
-  const removals: Removal[] = [];
+  const removals: AuditRemoval[] = [];
   for (const segment of old)
     for (const entry of await bookkeepingIn(volume, segment))
       if (entry.kind === "retention") removals.push(...entry.removals);

@@ -76,8 +76,8 @@ async function readFrom(volume: Volume, { name }: Segment, offset: number) {
   await using open = await volume.openFollowed(volume.control(name));
   const { sizeBytes } = await open.stat();
   const from = offset < 0 ? Math.max(0, sizeBytes + offset) : Math.min(offset, sizeBytes);
-  const room = Buffer.allocUnsafe(Math.min(sizeBytes - from, READ_BYTES_MAX));
-  return { sizeBytes, from, bytes: room.subarray(0, await open.read(room, from)) };
+  const buffer = Buffer.allocUnsafe(Math.min(sizeBytes - from, READ_BYTES_MAX));
+  return { sizeBytes, from, bytes: buffer.subarray(0, await open.read(buffer, from)) };
 }
 
 /** All valid frames, also those behind damage. No text of a caller can pass for one, since JSON has no zero bytes. */

@@ -1,7 +1,7 @@
 import { AuditUnavailableError, type SafeOperationError } from "../../errors/index.js";
 import type { Catalog } from "./catalog.js";
 import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
-import type { CallEntry, Coverage } from "./entry.js";
+import type { AuditCoverage, CallEntry } from "./entry.js";
 import { Failures } from "./failures.js";
 import { type AuditRetention, applyRetention } from "./retention.js";
 
@@ -21,7 +21,7 @@ export interface TrailReport {
 }
 
 /** Where journal and chain ended when a change began. */
-export type OpenChange = Pick<Coverage, "record" | "entry">;
+export type OpenChange = Pick<AuditCoverage, "record" | "entry">;
 
 /** Records the calls of this replica in its chain. No change waits for its entry: the journal has what a crash loses. */
 export class Trail {

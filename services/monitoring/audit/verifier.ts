@@ -1,7 +1,7 @@
 import { inSlices } from "../../model/event-loop.js";
 import { shownName } from "../../volume/history-root.js";
 import type { Volume } from "../../volume/volume.js";
-import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
+import { type AuditRemoval, decodeEntry, entryHashOf, fromAnchor } from "./entry.js";
 import { furthest } from "./retention.js";
 import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
 
@@ -10,7 +10,7 @@ const PROBLEMS_MAX = 100;
 const ANCHORS_MAX = 16;
 const GIVEN = "its anchor";
 
-export interface Verdict {
+export interface AuditVerdict {
   /** The first of them. */
   problems: string[];
   problemCount: number;
@@ -29,11 +29,11 @@ interface Absence {
 }
 
 /** Reads the whole trail from the volume, and finds what was changed or removed. Replicas may write meanwhile. */
-export const verifyTrail = (volume: Volume, anchors: readonly string[], signal: AbortSignal): Promise<Verdict> =>
+export const verifyTrail = (volume: Volume, anchors: readonly string[], signal: AbortSignal): Promise<AuditVerdict> =>
   new Verifier(volume, signal).run(anchors);
 
 class Verifier {
-  private readonly verdict: Verdict = {
+  private readonly verdict: AuditVerdict = {
     problems: [],
     problemCount: 0,
     chainCount: 0,
@@ -43,7 +43,7 @@ class Verifier {
   };
   /** The hashes that entries must have, by chain and sequence, each with its source. Compared ones are taken out. */
   private readonly expected = new Map<string, Map<number, Map<string, string>>>();
-  private removals = new Map<string, Removal>();
+  private removals = new Map<string, AuditRemoval>();
   private readonly absences: Absence[] = [];
 
   constructor(
@@ -51,7 +51,7 @@ class Verifier {
     private readonly signal: AbortSignal,
   ) {}
 
-  async run(anchors: readonly string[]): Promise<Verdict> {
+  async run(anchors: readonly string[]): Promise<AuditVerdict> {
     // Seals are read first, so that all entries which they name are there when their chains are read.
     await this.readBookkeeping((anchor, chain) => this.expect(anchor, `a seal in chain ${chain}`));
     for (const anchor of anchors) this.expect(anchor, GIVEN);
@@ -112,7 +112,8 @@ class Verifier {
       const file = shownName(this.volume, segment.name);
       for await (const frame of inSlices(contents.frames)) {
         const { sequence, payload } = frame;
-        const [entry, sha256] = [decodeEntry(payload), hashOf(payload)];
+        const entry = decodeEntry(payload);
+        const sha256 = entryHashOf(payload);
         const wrong = (what: string): void => this.problem(`Entry ${sequence} in ${file} ${what}.`);
         if (!entry) wrong("cannot be read");
         else if (last.isEnd) wrong("follows the end of its chain");

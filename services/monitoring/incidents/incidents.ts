@@ -87,12 +87,12 @@ export class Incidents {
   /** Records an incident that lasts until `end` in any replica. False if one with this id exists. Throws if it cannot. */
   async keep(id: string, noticed: Noticed): Promise<boolean> {
     const isNew = await this.ledger.add({ ...this.complete(noticed), id });
-    if (isNew) this.tell();
+    if (isNew) this.notify();
     return isNew;
   }
 
   async end(id: string): Promise<void> {
-    if (await this.ledger.resolve(id, Date.now())) this.tell();
+    if (await this.ledger.resolve(id, Date.now())) this.notify();
   }
 
   /** Records a condition that begins now and lasts until `close` is called with the same key. */
@@ -214,14 +214,14 @@ export class Incidents {
     this.working = undefined;
   }
 
-  private tell(): void {
+  private notify(): void {
     for (const listener of this.listeners) listener();
   }
 
   private async attempt(what: string, work: () => Promise<unknown>): Promise<void> {
     try {
       await work();
-      this.tell();
+      this.notify();
     } catch (error) {
       this.onError(what, error);
     }

@@ -22,19 +22,19 @@ export interface Outage {
   readonly replicas?: string[];
 }
 
-export interface Availability {
+export interface AvailabilityReport {
   readonly replicasServing: number;
   readonly outages: readonly Outage[];
 }
 
 /** A replica before 0.5.0, or one that does not listen yet, reports no address. */
-export const addressOf = ({ incarnation, status }: Pick<JudgedReplica, "incarnation" | "status">): string =>
+export const reportedAddressOf = ({ incarnation, status }: Pick<JudgedReplica, "incarnation" | "status">): string =>
   status.address ?? `${status.host}/${incarnation.slice(-4)}`;
 
-export const hasEnded = ({ state }: JudgedReplica): boolean => state === "STOPPED" || state === "DEAD";
+export const hasReplicaEnded = ({ state }: JudgedReplica): boolean => state === "STOPPED" || state === "DEAD";
 
 /** Decides which replicas and Redis servers need an operator now. */
-export function availabilityOf(replicas: readonly JudgedReplica[]): Availability {
+export function availabilityOf(replicas: readonly JudgedReplica[]): AvailabilityReport {
   const oldestFirst = replicas.toSorted((left, right) => left.status.startMs - right.status.startMs);
   const serving = oldestFirst.filter(({ state, isSilent }) => state === "SERVING" && !isSilent);
   // A replica that was killed while it drained had been told to stop, so nobody misses it.
@@ -67,7 +67,8 @@ function unreplaced(oldestFirst: readonly JudgedReplica[]): JudgedReplica[] {
 
 /** A loopback address or a socket does not say on which host it is. */
 function nameOf(replica: JudgedReplica): string {
-  const [address, { host }] = [addressOf(replica), replica.status];
+  const address = reportedAddressOf(replica);
+  const { host } = replica.status;
   return address.split(/[:/]/)[0] === host ? address : `${address} on ${host}`;
 }
 
@@ -77,7 +78,13 @@ function replicaOutage(replica: JudgedReplica): Outage {
     ? "is silent: it hangs, or cannot write to the volume. Check its process and its host."
     : "is dead and not replaced. Start it again, and look in its log for the reason.";
   const kind = isSilent ? "REPLICA_SILENT" : "REPLICA_DEAD";
-  return { kind, address: addressOf(replica), incarnation, seenMs, message: `Replica ${nameOf(replica)} ${finding}` };
+  return {
+    kind,
+    address: reportedAddressOf(replica),
+    incarnation,
+    seenMs,
+    message: `Replica ${nameOf(replica)} ${finding}`,
+  };
 }
 
 function redisOutages(serving: readonly JudgedReplica[]): Outage[] {
@@ -87,6 +94,6 @@ function redisOutages(serving: readonly JudgedReplica[]): Outage[] {
     const names = `${affected.length === 1 ? "replica" : "replicas"} ${affected.map(nameOf).join(", ")}`;
     const whom = affected.length === serving.length ? "any replica" : names;
     const message = `Redis ${address} does not answer ${whom}. Check that server and the network to it.`;
-    return { kind: "REDIS_UNREACHABLE", address, replicas: affected.map(addressOf), message };
+    return { kind: "REDIS_UNREACHABLE", address, replicas: affected.map(reportedAddressOf), message };
   });
 }

@@ -1,9 +1,9 @@
 import { INCIDENT_KINDS } from "../incidents/incident.js";
 import { onExport } from "../telemetry/gauges.js";
-import type { Sources } from "./reports.js";
+import type { ReportSources } from "./reports.js";
 
 /** Exports the present state as metrics. Each source is read by itself, so that a hung one hides no other. */
-export function exportState(sources: Sources): void {
+export function exportState(sources: ReportSources): void {
   const { recorder } = sources;
   onExport((observe) => {
     const { user, system } = process.cpuUsage();

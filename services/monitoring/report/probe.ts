@@ -31,7 +31,8 @@ export class Probe<T> {
   }
 
   private async refresh(): Promise<void> {
-    const [startMs, timeMs] = [performance.now(), Date.now()];
+    const startMs = performance.now();
+    const timeMs = Date.now();
     this.isAsking = true;
     this.last = await this.ask().then(
       (value) => ({ value, timeMs }),

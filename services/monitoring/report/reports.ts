@@ -1,7 +1,7 @@
 import type { FileSystem } from "../../volume/file-system.js";
 import type { Incident } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
-import { type Availability, availabilityOf, hasEnded, type JudgedReplica } from "./availability.js";
+import { type AvailabilityReport, availabilityOf, hasReplicaEnded, type JudgedReplica } from "./availability.js";
 import type { ReplicaStatus } from "./page.js";
 import type { Probe } from "./probe.js";
 import type { ReportRecorder } from "./recorder.js";
@@ -28,7 +28,7 @@ export interface BackupSize {
 }
 
 /** Where reports and metrics get the present state from. */
-export interface Sources {
+export interface ReportSources {
   readonly recorder: ReportRecorder;
   readonly fileSystem: Probe<FileSystem>;
   readonly backup: Probe<BackupSize>;
@@ -55,7 +55,7 @@ type ReplicaJudge = (incarnation: string, status: ReplicaStatus) => JudgedReplic
 /** Makes the report of the cluster. A part that does not answer is left out, with a warning. */
 export class Reports {
   constructor(
-    private readonly sources: Sources,
+    private readonly sources: ReportSources,
     private readonly windows: Windows,
     private readonly roster: Roster,
     /** A replica that has not reported for this long is overdue. */
@@ -63,7 +63,7 @@ export class Reports {
   ) {}
 
   /** The part of the report that `status` and the console's first page ask for. */
-  async availability(signal: AbortSignal): Promise<Availability> {
+  async availability(signal: AbortSignal): Promise<AvailabilityReport> {
     const [recorded] = await Promise.all([this.sources.incidents.read(), this.sources.redis()]);
     return (await this.survey(recorded?.value ?? [], signal)).availability;
   }
@@ -130,7 +130,7 @@ export class Reports {
       return { ...reported, state: diedMs.has(incarnation) || isOverdue ? "DEAD" : "DRAINING" };
     };
     const judged = [...statuses].map(([incarnation, status]) => judge(incarnation, status));
-    this.roster.cache(judged.filter((each) => hasEnded(each) && timeMs - each.status.timeMs > FINAL_MS));
+    this.roster.cache(judged.filter((each) => hasReplicaEnded(each) && timeMs - each.status.timeMs > FINAL_MS));
     return { availability: availabilityOf(judged), open, judge };
   }
 
@@ -141,7 +141,7 @@ export class Reports {
     return [...window.replicas]
       .map(([incarnation, { status, figures }]): ReportedReplica => {
         const judged = judge(incarnation, status);
-        const load = hasEnded(judged) ? undefined : status.load;
+        const load = hasReplicaEnded(judged) ? undefined : status.load;
         return { incarnation, status: { ...status, state: judged.state, load }, isSilent: judged.isSilent, figures };
       })
       .filter(({ status }) => status.load || status.timeMs >= window.startMs)

@@ -108,7 +108,8 @@ function drawn(span: ReadableSpan): TraceSpan {
   const { traceId, spanId } = span.spanContext();
   const { name, attributes, status, parentSpanContext } = span;
   const parentSpanId = parentSpanContext?.spanId ?? "";
-  const [startNs, endNs] = [nanoseconds(span.startTime), nanoseconds(span.endTime)];
+  const startNs = nanoseconds(span.startTime);
+  const endNs = nanoseconds(span.endTime);
   return { traceId, spanId, parentSpanId, name, startNs, endNs, attributes, status };
 }
 

@@ -18,7 +18,7 @@ class ExportFailures {
     this.last = { cause: cause.trim().slice(0, 500), atMs: performance.now() };
   }
 
-  tell(report: DependencyReport): void {
+  reportTo(report: DependencyReport): void {
     if (this.closedPort) report.failed("port of the metrics", this.closedPort);
     if (!this.last || performance.now() - this.last.atMs > QUIET_MS) report.works("collector");
     else report.failed("collector", `The collector does not take traces or metrics: ${this.last.cause}.`);

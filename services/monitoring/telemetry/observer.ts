@@ -85,7 +85,7 @@ function outcomeOf(record: OperationRecord | undefined, { intents }: Operation):
     "safefile.outcome": "COMMITTED",
     ...(revision !== undefined && { "safefile.revision": revision }),
     ...(record.large && { "safefile.paths": record.large.changeCount, "safefile.bytes": record.large.sizeBytes }),
-    ...(record.carrier && { "safefile.group.carrier": record.carrier }),
+    ...(record.leader && { "safefile.group.carrier": record.leader }),
   };
 }
 

@@ -43,11 +43,12 @@ export const measuring =
           record.large?.sizeBytes ?? record.changes.reduce((sum, { content }) => sum + (content?.sizeBytes ?? 0), 0);
         figures.add("writtenBytes", bytes);
         written.add(bytes);
-        if (record.carrier && record.carrier !== record.operation) carried.add(1);
+        if (record.leader && record.leader !== record.operation) carried.add(1);
       }
       return finished;
     } catch (error) {
-      const [result, reason] = [resultOf(error), reasonOf(error)];
+      const result = resultOf(error);
+      const reason = reasonOf(error);
       figures.add(`operation ${kind} ${result} ${reason}`);
       Object.assign(attributes, { reason, result });
       throw error;

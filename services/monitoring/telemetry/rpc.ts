@@ -100,7 +100,8 @@ class MeasuredCall implements RpcSpan {
 
   /** Only the first failure counts, and at once: the handler of an answered call may hang on the volume. */
   fail(error: unknown): void {
-    const [status, reason] = [statusOf(error), reasonOf(error)];
+    const status = statusOf(error);
+    const reason = reasonOf(error);
     if (this.status !== "OK" || status === "OK") return;
     this.status = status;
     this.count(error);

@@ -15,7 +15,7 @@ export interface EndpointSettings {
 }
 
 /** Why the receiver has not taken an event. */
-export interface Refusal {
+export interface DeliveryFailure {
   readonly error: string;
   /** How long the receiver wants no further request: by `Retry-After`, or for ever after the status 410. */
   readonly pauseMs?: number;
@@ -63,7 +63,7 @@ export class Endpoint {
   }
 
   /** Sends one event. Returns why the receiver has not taken it, or undefined when it has. */
-  async send(id: string, body: string): Promise<Refusal | undefined> {
+  async send(id: string, body: string): Promise<DeliveryFailure | undefined> {
     const timestamp = String(Math.floor(Date.now() / 1000));
     try {
       const request = {

@@ -3,7 +3,7 @@ import type { DependencyReport } from "../../model/dependency-report.js";
 import { SingleFlight } from "../../model/serial.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import type { Incidents } from "../incidents/incidents.js";
-import type { Endpoint, Refusal } from "./endpoint.js";
+import type { DeliveryFailure, Endpoint } from "./endpoint.js";
 import { bodyOf, eventOf, type WebhookEvent } from "./event.js";
 
 /** An older event is given up. */
@@ -27,10 +27,10 @@ export interface WebhookDependencies extends DependencyReport {
 /**
  * Sends each incident at least once. An event is
  *
- *     recorded   in the ledger; `look` finds those of this replica, and those that ended replicas have left
+ *     recorded   in the ledger; `poll` finds those of this replica, and those that ended replicas have left
  *     pending    in memory; a condition starts here, since a full or hung volume records nothing
  *     taken      the receiver has answered with 2xx
- *     noted      `look` has made its file in `.safefile/notified/`, so that no replica sends it again
+ *     noted      `poll` has made its file in `.safefile/notified/`, so that no replica sends it again
  */
 export class Webhook {
   private readonly pending = new Map<string, { readonly event: WebhookEvent; failures: number; dueMs: number }>();
@@ -38,7 +38,7 @@ export class Webhook {
   private readonly startMs = Math.floor(Date.now() - performance.now());
   private pausedUntilMs = 0;
   private readonly sending = new SingleFlight();
-  private readonly looking = new SingleFlight();
+  private readonly polling = new SingleFlight();
 
   constructor(
     private readonly endpoint: Endpoint,
@@ -57,13 +57,13 @@ export class Webhook {
   /** Sends what is due, and looks for more. Neither waits for the other, since both volume and receiver may hang. */
   async tick(): Promise<void> {
     void this.sending.run(() => this.send());
-    if (!this.looking.underWay) await this.looking.run(() => this.look());
+    if (!this.polling.underWay) await this.polling.run(() => this.poll());
   }
 
   /** Sends what is due a last time, and notes it. Another replica sends the rest. */
   async close(): Promise<void> {
-    await Promise.allSettled([this.sending.underWay, this.looking.underWay]);
-    await this.look();
+    await Promise.allSettled([this.sending.underWay, this.polling.underWay]);
+    await this.poll();
     await this.send();
     await this.note();
   }
@@ -106,7 +106,7 @@ export class Webhook {
     if (!isFailing) this.dependencies.works("webhook");
   }
 
-  private refused(event: string, { error, pauseMs = 0 }: Refusal): void {
+  private refused(event: string, { error, pauseMs = 0 }: DeliveryFailure): void {
     this.pausedUntilMs = performance.now() + pauseMs;
     const next = Number.isFinite(pauseMs) ? "it is sent again" : "nothing more is sent until the replica starts again";
     this.dependencies.warn(`the webhook has not taken an event; ${next}`, { event, error });
@@ -120,7 +120,7 @@ export class Webhook {
     }
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     await this.note();
     const { incarnation, ledger } = this.incidents;
     const open = await this.dependencies.incarnations();
@@ -130,9 +130,9 @@ export class Webhook {
     if (starts.length === 0) await this.notes.write(`${SINCE}${this.startMs}`, "");
     const sinceMs = Math.max(this.dependencies.nowMs() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
     // The newest replica sends for those that have ended: during a rollout it has the newest settings.
-    const isHeir = open.every((other) => other <= incarnation);
+    const isSuccessor = open.every((other) => other <= incarnation);
     for (const { incident, resolvedMs } of entries.toReversed()) {
-      if (incident.incarnation !== incarnation && (!isHeir || open.includes(incident.incarnation))) continue;
+      if (incident.incarnation !== incarnation && (!isSuccessor || open.includes(incident.incarnation))) continue;
       const events = [eventOf(incident, resolvedMs !== undefined)];
       if (resolvedMs !== undefined) events.unshift(eventOf({ ...incident, resolveTimeMs: undefined }, true));
       for (const event of events) if (event.timeMs >= sinceMs && !noted.has(event.id)) this.add(event);

@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import { drawFor } from "../../access/call-memory.js";
 import { type Permit, Shares } from "../../access/shares.js";
 import { retry } from "../../model/waiting.js";
-import { type Difference, type Pair, unified } from "./unified.js";
+import { type Pair, type UnifiedDiff, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
 export const SIDE_BYTES_MAX = 8 * 1024 * 1024;
@@ -32,18 +32,18 @@ export class Diffs {
     read: () => Promise<Pair>,
     permit: Permit,
     signal: AbortSignal,
-  ): Promise<Difference> {
+  ): Promise<UnifiedDiff> {
     const small = sizeBytes <= SMALL_BYTES_MAX ? await read() : undefined;
     const found = small && unified(small, SMALL_MS_MAX);
     if (found?.isShortest) return found;
     const waits = (): boolean => this.whenFull === "wait";
-    using _place = await retry({ ...WAIT, signal }, waits, async () => LARGE.take(permit));
+    using _slot = await retry({ ...WAIT, signal }, waits, async () => LARGE.take(permit));
     using _drawn = drawFor(permit, "diffs", THREAD_BYTES + sizeBytes);
     return await inThread(small ?? (await read()), signal);
   }
 }
 
-async function inThread(pair: Pair, signal: AbortSignal): Promise<Difference> {
+async function inThread(pair: Pair, signal: AbortSignal): Promise<UnifiedDiff> {
   const transferList = [pair.base, pair.target].flatMap((side) => (side ? [side.buffer as ArrayBuffer] : []));
   // Without the arguments of the process, which would start telemetry in the thread.
   const worker = new Worker(new URL("./worker.js", import.meta.url), {
@@ -54,7 +54,7 @@ async function inThread(pair: Pair, signal: AbortSignal): Promise<Difference> {
   });
   try {
     const [difference] = await once(worker, "message", { signal });
-    return difference as Difference;
+    return difference as UnifiedDiff;
   } catch (error) {
     throw signal.aborted ? signal.reason : error;
   } finally {

@@ -28,7 +28,9 @@ export const endOfLine = (text: string, from: number): number => text.indexOf("\
 export function editsOf(base: string, target: string, charsMax: number, searchMsMax: number): LineEdit[] | undefined {
   const untilMs = performance.now() + searchMsMax;
   const edits: LineEdit[] = [];
-  let [baseAt, targetAt, chars] = [0, 0, 0];
+  let baseAt = 0;
+  let targetAt = 0;
+  let chars = 0;
   while (chars <= charsMax) {
     const rest = withoutCommon(base.slice(baseAt), target.slice(targetAt));
     if (rest.base === "" && rest.target === "") break;
@@ -79,7 +81,8 @@ interface Run {
 /** Compares the first lines of two texts. Returns undefined when the time is over. */
 function compare(base: string, target: string, timeout: number): Run[] | undefined {
   if (timeout < 0) return undefined;
-  const [older, newer] = [windowOf(base), windowOf(target)];
+  const older = windowOf(base);
+  const newer = windowOf(target);
   const runs = diffArrays(older, newer, { timeout })?.map(({ value, added, removed }) => {
     const chars = lengthOf(value);
     return { removed: added ? 0 : chars, added: removed ? 0 : chars, isCommon: !added && !removed };

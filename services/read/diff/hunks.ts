@@ -9,9 +9,11 @@ export function* linesOfHunks(
   edits: readonly LineEdit[],
   contextLines: number,
 ): Generator<string> {
-  const [baseRanges, targetRanges] = [new Ranges(base), new Ranges(target)];
+  const baseRanges = new Ranges(base);
+  const targetRanges = new Ranges(target);
   for (const hunk of grouped(base, edits, contextLines)) {
-    const [first, last] = [hunk[0] as LineEdit, hunk.at(-1) as LineEdit];
+    const first = hunk[0] as LineEdit;
+    const last = hunk.at(-1) as LineEdit;
     const before = first.base.from - linesBack(base, first.base.from, contextLines);
     const after = linesOn(base, last.base.to, contextLines) - last.base.to;
     const around = (side: keyof LineEdit): LineSpan => ({ from: first[side].from - before, to: last[side].to + after });

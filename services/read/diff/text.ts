@@ -25,7 +25,8 @@ const withoutMark = (text: string): string => text.replace(/^\ufeff/, "");
 function differInEndingsOnly(base: string, target: string): boolean {
   const letterAt = (text: string, at: number) => (text[at] === "\r" ? "\n" : text[at]);
   const next = (text: string, at: number): number => at + (text[at] === "\r" && text[at + 1] === "\n" ? 2 : 1);
-  let [left, right] = [0, 0];
+  let left = 0;
+  let right = 0;
   while (left < base.length && letterAt(base, left) === letterAt(target, right)) {
     left = next(base, left);
     right = next(target, right);

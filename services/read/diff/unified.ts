@@ -12,7 +12,7 @@ export interface Pair {
   readonly contextLines: number;
 }
 
-export interface Difference {
+export interface UnifiedDiff {
   readonly binary: boolean;
   readonly diff: string;
   readonly truncated: boolean;
@@ -22,7 +22,7 @@ export interface Difference {
 }
 
 /** Makes a unified diff. Besides the two texts, it takes memory only for its answer and for a window of their lines. */
-export function unified(pair: Pair, searchMsMax: number): Difference {
+export function unified(pair: Pair, searchMsMax: number): UnifiedDiff {
   const [base, target] = [pair.base, pair.target].map((bytes) => textOf(bytes ?? new Uint8Array()));
   if (!base || !target) {
     const note = `The ${base ? "newer" : "older"} side is not text in UTF-8, nor in UTF-16 with a byte-order mark.`;

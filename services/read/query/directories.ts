@@ -58,9 +58,9 @@ export class Directories {
     if (known && known.read >= since) return known.entries;
     const read = this.reads++;
     const startMs = this.nowMs();
-    const look = () => this.volume.peek(directory as FilePath);
+    const probe = () => this.volume.peek(directory as FilePath);
     // `listLive` reports what is wrong with the path.
-    const before = this.volume.kind === "local" ? await look().catch(() => undefined) : undefined;
+    const before = this.volume.kind === "local" ? await probe().catch(() => undefined) : undefined;
     if (known && isSame(known.stat, before)) return known.entries;
     const found = await this.volume.listLive(directory);
     if (found.length > this.entriesMax)
@@ -69,7 +69,7 @@ export class Directories {
     if (entries.length < LARGE_ENTRIES) this.large.delete(directory);
     else {
       const isQuiet = before && quietFromMs(before) < startMs;
-      const stat = isQuiet && isSame(before, await look()) ? before : undefined;
+      const stat = isQuiet && isSame(before, await probe()) ? before : undefined;
       this.large.set(directory, { entries, stat, read });
     }
     return entries;

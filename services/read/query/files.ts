@@ -18,11 +18,11 @@ import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/stale-names.js";
 import { type Handle, ignoreNotPlain, type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
-import type { Lineage } from "./lineage.js";
+import type { FileLineage } from "./lineage.js";
 import { asInvalid } from "./tree.js";
 
 /** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
-const LOOKS_MAX = 5;
+const READS_MAX = 5;
 /** The volume's thread returns at most this much with one call, so only smaller files are read in one. */
 const WHOLE_BYTES_MAX = 64 * 1024;
 /** Paths of one trip to the volume's thread. Changes wait behind it, for about a millisecond. */
@@ -38,13 +38,13 @@ export class Files {
     private readonly volume: Volume,
     private readonly batons: Batons,
     private readonly heads: Heads,
-    private readonly lineage: Lineage,
+    private readonly lineage: FileLineage,
   ) {}
 
   /** Describes a file, link or directory ("" is the root). Throws PATH_NOT_FOUND, or PATH_INVALID for special files. */
   async stat(path: FilePath | ""): Promise<FileInfo> {
     if (path === "") return { ...directory, path };
-    const known = await this.glance(path, 0);
+    const known = await this.statAndRead(path, 0);
     if (known) return known.info;
     const info = await this.describe(path, (live) => this.volume.stat(live), true).catch(asInvalid(path));
     if (!info) throw new PathNotFoundError({ path });
@@ -72,10 +72,10 @@ export class Files {
     const starts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (_, at) => at * SURVEY_PATHS);
     await eachOf(starts, SURVEY_PARALLEL, async (start) => {
       const some = paths.slice(start, start + SURVEY_PATHS);
-      const places = some.map((path) => this.batons.placeOf(path));
-      const surveyed = await this.volume.survey?.(some, places.map(batonDirectory));
+      const locations = some.map((path) => this.batons.locationOf(path));
+      const surveyed = await this.volume.survey?.(some, locations.map(batonDirectory));
       const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
-      const batons = lists ? await this.batons.inLists(some, places, lists) : [];
+      const batons = lists ? await this.batons.inLists(some, locations, lists) : [];
       for (const [at, path] of some.entries()) {
         const stat = surveyed?.[at]?.stat;
         const found = stat && { stat, baton: batons[at] };
@@ -150,16 +150,16 @@ export class Files {
    * before which revision the file is. Otherwise, and in any unusual case, it returns undefined: use `open` or `stat`.
    */
   async whole(path: FilePath): Promise<{ info: FileInfo; bytes: Uint8Array } | undefined> {
-    const known = await this.glance(path, WHOLE_BYTES_MAX);
+    const known = await this.statAndRead(path, WHOLE_BYTES_MAX);
     return known?.info.sizeBytes === known?.bytes.length ? known : undefined;
   }
 
-  private async glance(path: FilePath, bytesMax: number) {
+  private async statAndRead(path: FilePath, bytesMax: number) {
     // A network volume has no such call, and the look at the baton would be wasted trips.
     if (this.volume.kind === "network") return undefined;
     // The order of the two calls does not matter. The file is this revision because its attributes are still those that
     // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
-    const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(path)]);
+    const [found, baton] = await Promise.all([this.volume.statAndRead(path, bytesMax), this.batons.see(path)]);
     if (!found || !baton) return undefined;
     const { stat, extended, bytes } = found;
     const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
@@ -171,20 +171,20 @@ export class Files {
   }
 
   /**
-   * Describes what `look` finds at `path`; undefined when nothing is there. On a network volume the first look counts
+   * Describes what `probe` finds at `path`; undefined when nothing is there. On a network volume the first look counts
    * only if it finds the newest revision: anything else may come from a cache, and is looked up behind that.
    */
   private async describe(
     path: FilePath,
-    look: (live: LiveName) => Promise<Stat | undefined>,
+    probe: (live: LiveName) => Promise<Stat | undefined>,
     withXattrs: boolean,
   ): Promise<FileInfo | undefined> {
-    for (let looks = 1; ; looks++) {
+    for (let attempts = 1; ; attempts++) {
       await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
-      const found = await this.lookAt(live, look).catch((error: unknown) => againIfStale(error, looks));
+      const found = await this.probeOne(live, probe).catch((error: unknown) => againIfStale(error, attempts));
       if (found === "replaced") continue;
       const { stats, origin } = found;
-      if (looks === 1 && this.volume.kind === "network" && !(origin?.by === "SERVICE" && origin.isNewest)) {
+      if (attempts === 1 && this.volume.kind === "network" && !(origin?.by === "SERVICE" && origin.isNewest)) {
         await this.volume.refresh(path);
         continue;
       }
@@ -197,13 +197,13 @@ export class Files {
         const shown = withXattrs && content && shownAttributesOf(await this.completed(content, live as LiveName));
         return { ...plainOf(path, stats), ...revisionOf(origin.head), ...shown };
       }
-      if (origin.by === "OVERTAKEN" && looks < LOOKS_MAX) continue;
+      if (origin.by === "OVERTAKEN" && attempts < READS_MAX) continue;
       const info = noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged);
       if (type === "symlink") {
         const link = await this.volume.readLink(live as LiveName);
         const metadata = withXattrs ? metadataOf(stats, await this.volume.extended(live as LiveName)) : undefined;
         if (link) return { ...info, type, link, ...(metadata && shownAttributesOf(metadata)) };
-        if (looks < LOOKS_MAX) continue;
+        if (attempts < READS_MAX) continue;
         return undefined;
       }
       if (!withXattrs) return info;
@@ -217,8 +217,8 @@ export class Files {
     return completedBy(content, await unless(["EACCES", "ESTALE"], this.volume.extended(live)));
   }
 
-  private async lookAt(live: LiveName | undefined, look: (live: LiveName) => Promise<Stat | undefined>) {
-    const stats = live && (await look(live));
+  private async probeOne(live: LiveName | undefined, probe: (live: LiveName) => Promise<Stat | undefined>) {
+    const stats = live && (await probe(live));
     return {
       stats,
       origin: live && stats && hasContent(stats.type) ? await this.lineage.originOf(live, stats) : undefined,
@@ -317,7 +317,7 @@ const revisionOf = ({ change: { revision, content }, record: { operation } }: He
 });
 
 /** The file of a network volume was replaced between two calls of a look. */
-function againIfStale(error: unknown, looks: number): "replaced" {
-  if (!isStale(error) || looks >= LOOKS_MAX) throw error;
+function againIfStale(error: unknown, attempts: number): "replaced" {
+  if (!isStale(error) || attempts >= READS_MAX) throw error;
   return "replaced";
 }

@@ -5,11 +5,11 @@ import type { MoveEndFinder, MoveEnds } from "./move-ends.js";
 import type { Revisions } from "./revisions.js";
 
 /** How many names one log reads side by side. Each is in the page token. */
-export const STRANDS_MAX = 64;
+export const CURSORS_MAX = 64;
 const READ_AHEAD = 16;
 
 /** Where a log stands in the revisions of one path. */
-export interface Strand {
+export interface PathCursor {
   readonly path: FilePath;
   /** Its next revision is the newest one below this; 0 for the head. */
   readonly before: number;
@@ -21,7 +21,7 @@ export interface Strand {
 }
 
 interface Reading {
-  strand: Strand;
+  cursor: PathCursor;
   /** The next revisions, newest first. */
   ahead: RevisionInfo[];
 }
@@ -36,22 +36,22 @@ export class FollowedLog {
     private readonly revisions: Revisions,
     private readonly ends: MoveEndFinder,
     private readonly mayRead: (path: string) => boolean,
-    strands: readonly Strand[],
+    cursors: readonly PathCursor[],
   ) {
-    this.readings = strands.filter(({ path }) => mayRead(path)).map((strand) => ({ strand, ahead: [] }));
+    this.readings = cursors.filter(({ path }) => mayRead(path)).map((cursor) => ({ cursor, ahead: [] }));
   }
 
   /** Where another call can go on. */
-  get strands(): Strand[] {
-    return this.readings.map(({ strand }) => strand);
+  get cursors(): PathCursor[] {
+    return this.readings.map(({ cursor }) => cursor);
   }
 
   /** The next revision, which stays the next until `pass`. Undefined at the end. */
   async peek(): Promise<(MoveEnds & { readonly info: RevisionInfo }) | undefined> {
     for (const reading of this.readings)
-      if (reading.ahead.length === 0) reading.ahead = await this.read(reading.strand);
+      if (reading.ahead.length === 0) reading.ahead = await this.read(reading.cursor);
     this.readings = this.readings.filter(
-      ({ strand, ahead: [next] }) => next && !(strand.scope === "file" && isDeparture(next)),
+      ({ cursor, ahead: [next] }) => next && !(cursor.scope === "file" && isDeparture(next)),
     );
     let info: RevisionInfo | undefined;
     for (const { ahead } of this.readings) if (!info || ahead[0]!.timeMs > info.timeMs) info = ahead[0];
@@ -67,20 +67,20 @@ export class FollowedLog {
   async pass({ info, movedFrom }: MoveEnds & { readonly info: RevisionInfo }): Promise<void> {
     const { path, revision, kind } = info;
     const met = this.readings.filter(({ ahead }) => ahead[0]?.path === path && ahead[0].revision === revision);
-    const kept = met.find(({ strand }) => strand.scope === "all") ?? met[0]!;
+    const kept = met.find(({ cursor }) => cursor.scope === "all") ?? met[0]!;
     const earlier = kind === "RESTORE" || kind === "ROLLBACK" ? "back" : "file";
-    kept.strand = { path, before: revision, scope: kept.strand.scope === "all" ? "all" : earlier };
+    kept.cursor = { path, before: revision, scope: kept.cursor.scope === "all" ? "all" : earlier };
     kept.ahead.shift();
     this.readings = this.readings.filter((each) => each === kept || !met.includes(each));
     if (!movedFrom || movedFrom.revision === 0 || !this.mayRead(movedFrom.path)) return;
-    const strand: Strand = { path: movedFrom.path, before: movedFrom.revision + 1, scope: "file" };
-    if (!(await this.isSource(strand, info))) return;
-    if (this.readings.length < STRANDS_MAX) this.readings.push({ strand, ahead: [] });
+    const cursor: PathCursor = { path: movedFrom.path, before: movedFrom.revision + 1, scope: "file" };
+    if (!(await this.isSource(cursor, info))) return;
+    if (this.readings.length < CURSORS_MAX) this.readings.push({ cursor, ahead: [] });
     else this.isTruncated = true;
   }
 
   /** False if the old name was forgotten. Its numbers may then be those of a new file. */
-  private async isSource({ path, before }: Strand, arrival: RevisionInfo): Promise<boolean> {
+  private async isSource({ path, before }: PathCursor, arrival: RevisionInfo): Promise<boolean> {
     const departure = await this.revisions.find(path, before).catch((error: unknown) => {
       if (!(error instanceof BackupError)) throw error;
     });
@@ -89,7 +89,7 @@ export class FollowedLog {
     return newest !== undefined && newest.record.timeMs <= arrival.timeMs;
   }
 
-  private async read({ path, before, scope }: Strand): Promise<RevisionInfo[]> {
+  private async read({ path, before, scope }: PathCursor): Promise<RevisionInfo[]> {
     const isKnown = before === 0 || (before > 1 && (await this.revisions.head(path)) !== undefined);
     if (!isKnown) return [];
     // Most earlier names are temporary ones with a single revision.

@@ -14,7 +14,7 @@ const CHANGES_MAX = 256;
  * program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no recent change made
  * it. The reader then looks again.
  */
-export type Origin =
+export type FileOrigin =
   | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
   | { readonly by: "OUTSIDE"; readonly isManaged: boolean }
   | { readonly by: "OVERTAKEN" };
@@ -23,7 +23,7 @@ export type Origin =
  * Finds the change that made the file which a reader found at a path. The path may have changed several times since,
  * and the reader's file is a whole revision all the same (I2).
  */
-export class Lineage {
+export class FileLineage {
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
@@ -32,7 +32,7 @@ export class Lineage {
   ) {}
 
   /** `stats` describes the regular file or link that the reader found at `live`. */
-  async originOf(live: LiveName, stats: Stat): Promise<Origin> {
+  async originOf(live: LiveName, stats: Stat): Promise<FileOrigin> {
     // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
     const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
@@ -40,7 +40,7 @@ export class Lineage {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
       if (!isDamage(error)) throw error;
       // A file whose record is lost is no revision, like one from outside (I18).
-      if ((await this.batons.look(live.path))?.last !== baton.last) return undefined;
+      if ((await this.batons.probe(live.path))?.last !== baton.last) return undefined;
       this.journals.onDamage(error);
       return [];
     });
@@ -82,7 +82,7 @@ export class Lineage {
     const made = newest.find((head) => isMadeBy(head, stats));
     if (made) return made;
     let [at] = newest;
-    for (let looked = 0; at && looked < CHANGES_MAX; looked++) {
+    for (let probed = 0; at && probed < CHANGES_MAX; probed++) {
       // A file of another program may equal an earlier revision in all attributes, inode and times included.
       if (at.change.external?.deleted === false) return undefined;
       at = await this.heads.before(at.change);

@@ -22,7 +22,7 @@ export interface LeftOut {
   readonly isUnreadable?: true;
 }
 
-export interface Page {
+export interface ListingPage {
   readonly files: FileInfo[];
   readonly leftOut: LeftOut[];
   /** The last path of this page, after which the next page begins; undefined on the last page. */
@@ -51,7 +51,7 @@ export class Listing {
   async page(
     directory: FilePath | "",
     options: { recursive: boolean; after: Uint8Array; count: number; id?: string },
-  ): Promise<Page> {
+  ): Promise<ListingPage> {
     const found: ListedPath[] = [];
     for await (const run of this.runsBelow(directory, options.recursive, options.after, options.id)) {
       found.push(...run);

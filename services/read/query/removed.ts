@@ -9,7 +9,8 @@ export class RevisionRemovedError extends BackupError {
   readonly after: number;
 
   constructor(path: string, { first, last }: Pick<Gap, "first" | "last">, revision?: number) {
-    const [before, after] = [first - 1, last + 1];
+    const before = first - 1;
+    const after = last + 1;
     const what = revision ? `revision ${revision} of ${path}` : `the revision that ${path} had at that time`;
     const nearest = before > 0 ? `nearest kept revisions are ${before} and` : "oldest kept revision is";
     super(

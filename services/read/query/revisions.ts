@@ -7,7 +7,7 @@ import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, contentAt, type PathChange } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
+import { type Gap, gapAt, type RevisionPeriod } from "../../storage/journal/packed.js";
 import { type Baton, type Batons, batonName, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
@@ -21,7 +21,7 @@ const BACK_PAGE_MAX = 256;
 /** From a page of this size on, a walk is long enough to ask all packs for the periods of its path. */
 const PERIODS_FROM = 64;
 /** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
-const LOOKS_MAX = 16;
+const READS_MAX = 16;
 
 /**
  * Reads the history of paths. A path's baton names the head, and each record names the one before it. The index only
@@ -39,12 +39,12 @@ export class Revisions {
   /** The newest committed change of `path`, or its stand-in; undefined when the service never changed it. */
   async head(path: FilePath): Promise<Head | undefined> {
     let baton = await this.batons.see(path, undefined, () => this.index.headOf(path));
-    for (let looks = 1; baton && !isFinished(baton) && !isWaiting(baton) && looks < LOOKS_MAX; looks++) {
+    for (let attempts = 1; baton && !isFinished(baton) && !isWaiting(baton) && attempts < READS_MAX; attempts++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
       // When the owner's incarnation was closed meanwhile, its names are gone and do not tell whether it committed. But
       // the baton was passed on before that. So the answer counts only if the baton is still the same.
-      const now = await this.batons.look(path);
+      const now = await this.batons.probe(path);
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
     }
@@ -55,7 +55,7 @@ export class Revisions {
       return baton && (await this.heads.lastOf(path, baton.last));
     } catch (error) {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
-      const now = error instanceof MissingRecordError && (await this.batons.look(path));
+      const now = error instanceof MissingRecordError && (await this.batons.probe(path));
       if (!now || now.last === baton?.last) throw error;
       return await this.head(path);
     }
@@ -138,12 +138,12 @@ export class Revisions {
   async *back(
     path: FilePath,
     head: Head | undefined,
-    skips?: number | ((period: Period) => boolean),
+    skips?: number | ((period: RevisionPeriod) => boolean),
   ): AsyncGenerator<RevisionInfo> {
     if (!head) return;
     yield* revisionsOf(path, head).reverse();
     let from = head;
-    let periods: readonly Period[] | undefined;
+    let periods: readonly RevisionPeriod[] | undefined;
     let before = head.change.baseRevision + 1;
     if (typeof skips === "number" && skips + 2 < before) {
       const oldest = (gapAt(await this.heads.gapsOf(path), skips + 1)?.last ?? skips) + 1;

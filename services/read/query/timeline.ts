@@ -3,7 +3,7 @@ import { partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import type { Period } from "../../storage/journal/packed.js";
+import type { RevisionPeriod } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { Head } from "../../storage/protocol/heads.js";
@@ -80,7 +80,7 @@ export class Timeline {
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
     };
-    const isLater = (period: Period): boolean =>
+    const isLater = (period: RevisionPeriod): boolean =>
       period.earliestMs > point.timeMs && hasPossibleDates(period, point.askedMs);
     for await (const revision of this.revisions.back(path, head, named ?? isLater)) {
       await refuseRemoved(revision.revision);
@@ -112,7 +112,7 @@ export class Timeline {
   async timeOf(record: OperationRecord, nowMs: number): Promise<number> {
     let timeMs = record.timeMs > nowMs + DIFFERENCE_MS_MAX ? nowMs : record.timeMs;
     for (const { path, revision: made } of record.changes) {
-      const changesNothing = ({ first, earliestMs }: Period): boolean => first > made && earliestMs >= timeMs;
+      const changesNothing = ({ first, earliestMs }: RevisionPeriod): boolean => first > made && earliestMs >= timeMs;
       for await (const revision of this.revisions.back(path, await this.revisions.head(path), changesNothing)) {
         if (revision.revision <= made) break;
         if (revision.kind !== "LOST" && isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
@@ -158,7 +158,7 @@ export function isFound(info: RevisionInfo, capturedMs: number | undefined, poin
   return foundMs === undefined || !isOutside(info) || timeMs <= foundMs || timeMs > askedMs + DIFFERENCE_MS_MAX;
 }
 
-const hasPossibleDates = ({ earliestMs, latestMs }: Period, nowMs: number): boolean =>
+const hasPossibleDates = ({ earliestMs, latestMs }: RevisionPeriod, nowMs: number): boolean =>
   earliestMs >= FIRST_MS && latestMs <= nowMs + DIFFERENCE_MS_MAX;
 
 /** Whether a date can be right. A file that another program wrote may be older than Safefile. */

@@ -7,11 +7,11 @@ import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../s
 import type { Revisions } from "../query/revisions.js";
 
 /** How often the head is read until it is as new as the hint. A network file system's cache may show an older one. */
-const LOOKS_MAX = 10;
-const LOOK_MS = 50;
+const READS_MAX = 10;
+const POLL_MS = 50;
 
 /** Looks up on the volume the changes that Redis announced, since Redis may be wrong (I8). */
-export class Chains {
+export class ChangeChains {
   /** Operations that are part of their path's history. They stay part of it, so entries stay valid. */
   private readonly proven = new Cache<string, true>("provenChanges");
 
@@ -32,7 +32,7 @@ export class Chains {
     });
     if (found?.change.revision !== revision) return undefined;
     if (this.proven.get(keyOf(path, operation))) return found;
-    const head = await until({ attemptsMax: LOOKS_MAX, pauseMs: LOOK_MS }, async () => {
+    const head = await until({ attemptsMax: READS_MAX, pauseMs: POLL_MS }, async () => {
       const now = await this.revisions.head(path);
       return now && now.change.revision >= revision && now;
     });

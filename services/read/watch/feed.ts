@@ -34,7 +34,7 @@ const RETRY_MS = 100;
  *
  *     idle       no listeners, no connection; `listen` starts `follow`
  *     starting   `position` is undefined until Redis has named the end of its log; `listen` waits for `begun`
- *     following  `tell` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new log
+ *     following  `notify` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new log
  *     failing    `answering` is false; the log is read again until Redis answers
  *
  * When the last listener has left, the feed is idle again.
@@ -74,7 +74,7 @@ export class Feed {
     try {
       while (this.listeners.size > 0) {
         try {
-          await this.look(tail);
+          await this.poll(tail);
         } catch (error) {
           if (this.answering) this.onError(error);
           this.answering = false;
@@ -90,13 +90,13 @@ export class Feed {
     }
   }
 
-  private async look(tail: Pick<ChangesTail, "end" | "after">): Promise<void> {
+  private async poll(tail: Pick<ChangesTail, "end" | "after">): Promise<void> {
     const page = this.position && (await tail.after(this.position, PAGE_MAX, WAIT_MS));
-    if (page) this.tell(page);
+    if (page) this.notify(page);
     else await this.begin(tail);
   }
 
-  private tell({ hints, position, missed }: ChangesPage): void {
+  private notify({ hints, position, missed }: ChangesPage): void {
     this.answering = true;
     this.position = position;
     for (const listener of this.listeners) {

@@ -1,7 +1,7 @@
 import type { ChangeHint, FeedPosition } from "../../index/redis/changes.js";
 import { waitFor } from "../../model/waiting.js";
 import type { FeedListener } from "./feed.js";
-import { covers, type WatchScope } from "./scope.js";
+import { isInScope, type WatchScope } from "./scope.js";
 
 /** Changes that found no room. The log in Redis still has them, unless the watch is very late. */
 export interface Overflow {
@@ -9,11 +9,11 @@ export interface Overflow {
   until: number;
 }
 
-export type Arrival = { readonly hint: ChangeHint } | { readonly gap: FeedPosition } | Overflow;
+export type InboxItem = { readonly hint: ChangeHint } | { readonly gap: FeedPosition } | Overflow;
 
 /** The queue of one watch. It is bounded: of what a slow caller has yet to get, it notes only the place in the log (I14). */
 export class Inbox implements FeedListener {
-  private waiting: Arrival[] = [];
+  private waiting: InboxItem[] = [];
   private wake: (() => void) | undefined;
   /** All changes up to this position have been received. */
   private heard: FeedPosition | undefined;
@@ -26,7 +26,7 @@ export class Inbox implements FeedListener {
   hear(hints: readonly ChangeHint[], position: FeedPosition): void {
     this.heard = position;
     for (const hint of hints) {
-      if (!covers(this.scope, hint.path)) continue;
+      if (!isInScope(this.scope, hint.path)) continue;
       const last = this.waiting.at(-1);
       if (last && "until" in last) last.until = hint.sequence;
       else if (this.waiting.length < this.arrivalsMax) this.waiting.push({ hint });
@@ -50,7 +50,7 @@ export class Inbox implements FeedListener {
     return this.waiting.length === 0;
   }
 
-  take(): Arrival | undefined {
+  take(): InboxItem | undefined {
     return this.waiting.shift();
   }
 

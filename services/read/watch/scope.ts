@@ -13,5 +13,5 @@ export interface WatchScope {
 export const isInside = ({ path, recursive }: WatchScope, changed: FilePath): boolean =>
   recursive ? isWithin(changed, path) : changed === path || parentOf(changed) === path;
 
-export const covers = (scope: WatchScope, changed: FilePath): boolean =>
+export const isInScope = (scope: WatchScope, changed: FilePath): boolean =>
   (isInside(scope, changed) || scope.isRelated?.(changed) === true) && (scope.isShown?.(changed) ?? true);

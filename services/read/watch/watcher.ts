@@ -5,10 +5,10 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
 import { revisionsOf } from "../query/revisions.js";
-import type { Chains } from "./chains.js";
+import type { ChangeChains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox, type Overflow } from "./inbox.js";
-import { covers, type WatchScope } from "./scope.js";
+import { isInScope, type WatchScope } from "./scope.js";
 
 /** For so many paths a watch remembers the revision that it has sent last. */
 const PATHS_MAX = 10_000;
@@ -48,7 +48,7 @@ export class Watcher {
   constructor(
     private readonly feed: Feed,
     private readonly changes: ChangesReader,
-    private readonly chains: Chains,
+    private readonly chains: ChangeChains,
     private readonly scope: WatchScope,
     private readonly limits: { readonly watchBufferMax: number; readonly watchHeartbeatMs: number },
     private readonly onError: (error: unknown) => void,
@@ -71,8 +71,8 @@ export class Watcher {
     const begin = position;
     const { watchHeartbeatMs } = this.limits;
     while (!signal.aborted) {
-      const arrival = this.inbox.take();
-      if (!arrival) {
+      const item = this.inbox.take();
+      if (!item) {
         const quietSinceMs = performance.now();
         await this.inbox.wait(watchHeartbeatMs, signal);
         // A change may have arrived since the wait ended. A heartbeat's token would point past it and skip it.
@@ -80,12 +80,12 @@ export class Watcher {
         const quiet = this.inbox.position ?? begin;
         // While Redis does not answer, silence does not mean that nothing has changed, so no heartbeat is sent.
         if (this.feed.isCurrent) yield { kind: "heartbeat", position: later(begin, quiet) };
-      } else if ("gap" in arrival) yield this.gap(arrival.gap);
-      else if ("until" in arrival) yield* this.overflow(arrival, begin, signal);
+      } else if ("gap" in item) yield this.gap(item.gap);
+      else if ("until" in item) yield* this.overflow(item, begin, signal);
       else {
         const { generation, run } = this.inbox.position ?? begin;
-        const isOld = sameLog(begin, { generation, run, sequence: 0 }) && arrival.hint.sequence <= begin.sequence;
-        if (!isOld) yield* this.tell(arrival.hint, { generation, run, sequence: arrival.hint.sequence });
+        const isOld = sameLog(begin, { generation, run, sequence: 0 }) && item.hint.sequence <= begin.sequence;
+        if (!isOld) yield* this.deliver(item.hint, { generation, run, sequence: item.hint.sequence });
       }
     }
   }
@@ -135,7 +135,7 @@ export class Watcher {
         });
       for (const hint of page.hints) {
         if (hint.sequence > until) return { ...position, sequence: until };
-        if (covers(this.scope, hint.path)) yield* this.tell(hint, { ...position, sequence: hint.sequence });
+        if (isInScope(this.scope, hint.path)) yield* this.deliver(hint, { ...position, sequence: hint.sequence });
       }
       if (page.position.sequence === position.sequence) return position;
       position = page.position;
@@ -156,7 +156,7 @@ export class Watcher {
   }
 
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
-  private async *tell(hint: ChangeHint, position: FeedPosition): AsyncGenerator<WatchEvent> {
+  private async *deliver(hint: ChangeHint, position: FeedPosition): AsyncGenerator<WatchEvent> {
     const { path } = hint;
     const sent = this.sent.get(path);
     const isBehind = sent !== undefined && hint.revision <= sent.revision;

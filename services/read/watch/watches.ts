@@ -1,6 +1,6 @@
 import { DrainingError, IndexUnavailableError } from "../../errors/index.js";
 import type { ChangesReader, FeedPosition } from "../../index/redis/changes.js";
-import type { Chains } from "./chains.js";
+import type { ChangeChains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import type { WatchScope } from "./scope.js";
 import { type WatchEvent, Watcher } from "./watcher.js";
@@ -19,7 +19,7 @@ export class Watches {
   constructor(
     private readonly feed: Feed,
     private readonly changes: ChangesReader,
-    private readonly chains: Chains,
+    private readonly chains: ChangeChains,
     private readonly limits: WatchLimits,
     private readonly onError: (error: unknown) => void,
     /** Resolves when the log in Redis has all that this replica has acknowledged. */

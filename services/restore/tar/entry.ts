@@ -1,7 +1,7 @@
 import type { Content } from "../../model/content.js";
 
 /** The most entries of one archive. A replica keeps a few hundred bytes of each in memory. */
-export const ENTRIES_MAX = 1_000_000;
+export const TAR_ENTRIES_MAX = 1_000_000;
 
 /** A file, link or directory of an archive. */
 export interface TarEntry extends Pick<Content, "sizeBytes" | "mode" | "owner" | "xattrs"> {

@@ -14,7 +14,7 @@ import type { Point } from "../../read/query/timeline.js";
 import { isDenied } from "../../volume/denied.js";
 import type { Spill, SpillList, SpillSet } from "../../volume/spill/spill.js";
 import { volumeUser } from "../../volume/user.js";
-import { ENTRIES_MAX } from "./entry.js";
+import { TAR_ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";
 import { archivedBytesOf, type WrittenEntry } from "./tar-writer.js";
 import { storedEntry } from "./written-entries.js";
@@ -118,8 +118,11 @@ export class ExportPlan {
         if (hasContent(source.type)) filesAbove.push(source);
         await planned.push(this.plan(source, foundOf(each, source)));
       }
-      if (planned.length + missing > ENTRIES_MAX)
-        throw new LimitExceededError({ field: "path", limit: `${ENTRIES_MAX} files and directories in one archive` });
+      if (planned.length + missing > TAR_ENTRIES_MAX)
+        throw new LimitExceededError({
+          field: "path",
+          limit: `${TAR_ENTRIES_MAX} files and directories in one archive`,
+        });
     }
   }
 

@@ -7,7 +7,7 @@ import type { Items } from "../../model/sequences.js";
 import type { PastParts } from "../../past/dependencies.js";
 import { noteOn } from "../../past/lacking.js";
 import { liveFile } from "../../past/live-file.js";
-import { readRevision } from "../../past/side.js";
+import { readStoredContent } from "../../past/side.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import type { Store } from "../../storage/objects/store.js";
 import { Spill } from "../../volume/spill/spill.js";
@@ -128,7 +128,7 @@ export class Exports {
     const entry = storedEntry(info);
     return entry.link
       ? entry
-      : { ...entry, read: () => readRevision(store, info.content!, path, revision, skipDigests) };
+      : { ...entry, read: () => readStoredContent(store, info.content!, path, revision, skipDigests) };
   }
 }
 

@@ -14,7 +14,7 @@ import type { RestoreRequest } from "../request.js";
 import type { Restores } from "../restores.js";
 import { SpoolDamagedError } from "./errors.js";
 import { type ImportRequest, Reception } from "./reception.js";
-import { Spool, type Spooled } from "./spool.js";
+import { ImportSpool, type Spooled } from "./spool.js";
 
 const DIRECTORY = "imports";
 const precondition = { etag: undefined, ifRevision: undefined };
@@ -42,7 +42,7 @@ export class Imports implements Archives {
     await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
     const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
     try {
-      await using spool = new Spool(await volume.create(volume.control(name)));
+      await using spool = new ImportSpool(await volume.create(volume.control(name)));
       await using spill = new Spill(volume, request.onSize);
       const reception = new Reception(request, spool, this.limits.uploadBytesMax, spill);
       await reception.receive(chunks, signal);
@@ -118,10 +118,10 @@ export class Imports implements Archives {
     yield* spool.contentOf(entry);
   }
 
-  private async open({ archive }: RestoreRequest): Promise<Spool> {
+  private async open({ archive }: RestoreRequest): Promise<ImportSpool> {
     const handle = archive && (await unless(["ENOENT"], this.volume.openRead(this.volume.control(archive.name))));
     if (!handle) throw new SpoolDamagedError();
-    return new Spool(handle);
+    return new ImportSpool(handle);
   }
 }
 
@@ -131,11 +131,11 @@ function attributesOf({ archive }: RestoreRequest, entry: Spooled): Pick<Intent,
   return { owner, ...(entry.xattrs.length > 0 && { xattrs: { set, remove: [] } }) };
 }
 
-async function inMemory(spool: Spool, entry: Spooled): Promise<Source> {
+async function inMemory(spool: ImportSpool, entry: Spooled): Promise<Source> {
   return { from: "bytes", bytes: await bytesOf(spool, entry), sha256: Buffer.from(entry.sha256, "hex") };
 }
 
-async function bytesOf(spool: Spool, entry: Spooled): Promise<Uint8Array> {
+async function bytesOf(spool: ImportSpool, entry: Spooled): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of spool.contentOf(entry)) chunks.push(chunk);
   return Buffer.concat(chunks);

@@ -5,9 +5,9 @@ import { Warnings } from "../../model/warnings.js";
 import type { Spill, SpillMap } from "../../volume/spill/spill.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
 import { decompressed } from "./compression.js";
-import { ENTRIES_MAX } from "./entry.js";
+import { TAR_ENTRIES_MAX } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
-import type { Spool, Spooled } from "./spool.js";
+import type { ImportSpool, Spooled } from "./spool.js";
 import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
 
 /** Linux allows 255 bytes, with "user." in front. */
@@ -39,7 +39,7 @@ export class Reception {
 
   constructor(
     private readonly request: ImportRequest,
-    private readonly spool: Spool,
+    private readonly spool: ImportSpool,
     private readonly bytesMax: number,
     spill: Spill,
   ) {
@@ -48,14 +48,15 @@ export class Reception {
 
   async receive(chunks: AsyncIterator<Uint8Array>, signal: AbortSignal): Promise<void> {
     const { taken } = this;
-    let [entries, pathLengths] = [0, 0];
+    let entries = 0;
+    let pathLengths = 0;
     await using bytes = this.counted(decompressed(chunks), signal);
     for await (const entry of readTar(bytes, (sizeBytes) => this.endsOpen(sizeBytes))) {
       pathLengths += this.request.path.length + entry.path.length + (entry.link?.length ?? 0);
-      if (++entries > ENTRIES_MAX || pathLengths > PATH_LENGTHS_MAX)
+      if (++entries > TAR_ENTRIES_MAX || pathLengths > PATH_LENGTHS_MAX)
         throw new LimitExceededError({
           field: "chunk",
-          limit: `${ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
+          limit: `${TAR_ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
         });
       const problem = await this.take(entry, signal);
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
@@ -95,7 +96,7 @@ export class Reception {
   /** Returns why the entry cannot be imported. */
   private async take(entry: ReadEntry, signal: AbortSignal): Promise<string | undefined> {
     const { spool, taken } = this;
-    const target = this.placeOf(entry.path) as FilePath | undefined;
+    const target = this.pathOf(entry.path) as FilePath | undefined;
     const isTop = target === this.request.path;
     if (target === undefined || (isTop && target === "" && entry.type === "directory")) return undefined;
     if (entry.type === "special file") return `is a ${entry.type}`;
@@ -115,7 +116,7 @@ export class Reception {
   }
 
   /** Undefined when nothing is left of the name. As in GNU tar, a leading "/" is dropped, and "." counts as a name. */
-  private placeOf(name: string): string | undefined {
+  private pathOf(name: string): string | undefined {
     const { path, stripComponents } = this.request;
     const names = name.split("/").filter((each) => each !== "");
     if (stripComponents > 0 && names.length <= stripComponents) return undefined;
@@ -146,7 +147,7 @@ export class Reception {
 
   /** A hard link shares the content of its file in the spool, by which the job knows it. */
   private async linked({ linkPath }: ReadEntry): Promise<Spooled | undefined> {
-    const first = await this.taken.get(this.placeOf(linkPath) ?? "");
+    const first = await this.taken.get(this.pathOf(linkPath) ?? "");
     if (!first || first.type === "directory") return undefined;
     const spooled = await this.spool.entryAt(first.at);
     this.count(spooled.sizeBytes + JSON.stringify(spooled.xattrs).length);

@@ -81,7 +81,9 @@ async function mapInHeaders(reader: ByteReader, header: Buffer): Promise<SparseM
 /** Version 1.0 begins the content with lines of one number each, the count of regions first, in whole blocks. */
 async function mapInContent(reader: ByteReader, sizeBytes: number, storedBytes: number) {
   const numbers: number[] = [];
-  let [rest, mapBytes, wanted] = ["", 0, 1];
+  let rest = "";
+  let mapBytes = 0;
+  let wanted = 1;
   while (numbers.length < wanted) {
     const block = mapBytes < storedBytes ? await reader.read(BLOCK_BYTES) : undefined;
     if (block?.length !== BLOCK_BYTES || rest.length > BLOCK_BYTES) return undefined;
@@ -99,9 +101,11 @@ async function mapInContent(reader: ByteReader, sizeBytes: number, storedBytes: 
 /** Whether the regions follow each other within the file, and take exactly the bytes that the archive has for them. */
 function fits({ sizeBytes, numbers }: SparseMap, dataBytes: number): boolean {
   if (numbers.length % 2 === 1 || !Number.isSafeInteger(sizeBytes)) return false;
-  let [end, sum] = [0, 0];
+  let end = 0;
+  let sum = 0;
   for (let at = 0; at < numbers.length; at += 2) {
-    const [offset, regionBytes] = [numbers[at] as number, numbers[at + 1] as number];
+    const offset = numbers[at] as number;
+    const regionBytes = numbers[at + 1] as number;
     if (!(offset >= end && regionBytes >= 0)) return false;
     end = offset + regionBytes;
     sum += regionBytes;

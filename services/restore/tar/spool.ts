@@ -35,7 +35,7 @@ export interface Spooled extends SpooledContent, Pick<TarEntry, "type" | "mode" 
   readonly isStripped?: true | undefined;
 }
 
-export class Spool implements AsyncDisposable {
+export class ImportSpool implements AsyncDisposable {
   private readonly held: Uint8Array[] = [];
   private writtenBytes = 0;
   private sizeBytes = 0;

@@ -10,7 +10,7 @@ import {
   OTHER_RIGHTS,
   type PaxRecords,
   paddingOf,
-  recordsIn,
+  paxRecordsIn,
   SPARSE_MAP,
   unpackedModeOf,
   XATTR,
@@ -203,7 +203,7 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
 async function decodeRecords(bytes: Buffer): Promise<PaxRecords | undefined> {
   const records: PaxRecords = new Map();
   const regions: string[] = [];
-  for (const record of recordsIn(bytes)) {
+  for (const record of paxRecordsIn(bytes)) {
     if (!record) return undefined;
     const [key, value] = record;
     records.set(key, value);

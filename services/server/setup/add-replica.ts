@@ -5,7 +5,7 @@ import { addressProblem, hostAndPortOf } from "../../config/address.js";
 import { shellWord } from "../../model/shell-word.js";
 import { StartError } from "../start-error.js";
 import { addressOf, movedBy, portWarnings, type ReplicaAddresses } from "./addresses.js";
-import { Layout } from "./layout.js";
+import { SetupLayout } from "./layout.js";
 import { NewFiles, replaceFile } from "./new-files.js";
 
 const LISTEN = /(?<=^Environment=SAFEFILE_LISTEN=).*/m;
@@ -13,9 +13,10 @@ const METRICS = /(?<=^Environment=SAFEFILE_METRICS_LISTEN=).*/m;
 
 /** The new unit is a copy of the last one, so it has the changes that were made there. */
 export async function addReplica(directory: string): Promise<string[]> {
-  const layout = new Layout(directory);
+  const layout = new SetupLayout(directory);
   const last = lastNumberOf(layout);
-  const [model, unit] = [layout.unit(`${last}.service`), layout.unit(`${last + 1}.service`)];
+  const model = layout.unit(`${last}.service`);
+  const unit = layout.unit(`${last + 1}.service`);
   const text = readFileSync(model, "utf8");
   const before = { listen: LISTEN.exec(text)?.[0] ?? "", metrics: METRICS.exec(text)?.[0] ?? "" };
   const next = movedBy(before, 1);
@@ -45,7 +46,7 @@ export async function addReplica(directory: string): Promise<string[]> {
   ];
 }
 
-function lastNumberOf(layout: Layout): number {
+function lastNumberOf(layout: SetupLayout): number {
   const units = layout.at("units");
   const pattern = new RegExp(`^${layout.name}-([1-9]\\d*)\\.service$`);
   const numbers = (existsSync(units) ? readdirSync(units) : []).map((name) => Number(pattern.exec(name)?.[1] ?? 0));

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
 import type { Account } from "./account.js";
-import type { Plan } from "./plan.js";
+import type { SetupPlan } from "./plan.js";
 import { HIDDEN } from "./units.js";
 
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
@@ -36,7 +36,7 @@ export interface AwsEnvironment {
   readonly said: readonly string[];
 }
 
-export function awsEnvironment(plan: Plan, account: Account, env: NodeJS.ProcessEnv): AwsEnvironment {
+export function awsEnvironment(plan: SetupPlan, account: Account, env: NodeJS.ProcessEnv): AwsEnvironment {
   const variables = new Map<string, string>();
   if (plan.mirrorUrl === undefined || plan.mirrorDirectory !== undefined) return { variables, said: [] };
   const file = plan.layout.at("environment");

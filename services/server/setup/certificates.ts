@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { StartError } from "../start-error.js";
-import type { Layout } from "./layout.js";
+import type { SetupLayout } from "./layout.js";
 
 const AUTHORITY_DAYS = 3_650;
 const SERVER_DAYS = 365;
@@ -52,7 +52,7 @@ export const newKey = (): string =>
   String(generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey.export({ type: "pkcs8", format: "pem" }));
 
 /** Its name is unique, so that a client can trust the authorities of several set-ups. */
-export const newAuthority = (layout: Layout): string =>
+export const newAuthority = (layout: SetupLayout): string =>
   certificate(
     ["-key", layout.at("authorityKey"), "-subj", `/CN=Safefile authority ${randomBytes(4).toString("hex")}`],
     ["-selfsign", "-keyfile", layout.at("authorityKey")],
@@ -61,7 +61,7 @@ export const newAuthority = (layout: Layout): string =>
   );
 
 /** It ends no later than its authority, so that the replicas' warning of its end covers both. */
-export function newServerCertificate(layout: Layout, hosts: readonly string[]): string {
+export function newServerCertificate(layout: SetupLayout, hosts: readonly string[]): string {
   const { validToDate } = new X509Certificate(readFileSync(layout.at("authority")));
   const days = Math.min(SERVER_DAYS, Math.floor((validToDate.getTime() - Date.now()) / DAY_MS));
   if (days < 1)

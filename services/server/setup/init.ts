@@ -10,7 +10,7 @@ import { portWarnings } from "./addresses.js";
 import { type AwsEnvironment, awsEnvironment } from "./aws-environment.js";
 import { hostWarnings, newAuthority, newKey, newServerCertificate } from "./certificates.js";
 import { NewFiles } from "./new-files.js";
-import { type InitFlags, type Plan, planOf } from "./plan.js";
+import { type InitFlags, planSetup, type SetupPlan } from "./plan.js";
 import * as texts from "./texts.js";
 import { HIDDEN, READ_ONLY, unitsOf } from "./units.js";
 
@@ -19,7 +19,7 @@ const newSecret = (): string => randomBytes(SECRET_BYTES).toString("hex");
 
 /** Writes a whole set-up, or leaves no file of it. It starts nothing. */
 export async function init(directory: string, flags: InitFlags): Promise<string[]> {
-  const plan = planOf(directory, flags);
+  const plan = planSetup(directory, flags);
   const { layout, volume, mirrorDirectory, mirrorUrl, replicas, redis, server, command } = plan;
   const account = Account.of(flags.user);
   const said = account.isNew ? [`Made the user ${account.name}.`] : [];
@@ -59,10 +59,12 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
   ];
 }
 
-function write(plan: Plan, { name, gid }: Account, aws: AwsEnvironment, files: NewFiles): void {
+function write(plan: SetupPlan, { name, gid }: Account, aws: AwsEnvironment, files: NewFiles): void {
   const { layout, redis } = plan;
   // The replicas' user can change none of its files, and cannot read the authority's key or the administrator's token.
-  const [forOwner, forReplicas, forAll] = [{ mode: 0o600 }, { mode: 0o640, gid }, { mode: 0o644 }];
+  const forOwner = { mode: 0o600 };
+  const forReplicas = { mode: 0o640, gid };
+  const forAll = { mode: 0o644 };
   if (existsSync(layout.directory)) chmodSync(layout.directory, 0o755);
   else files.directory(layout.directory, { mode: 0o755 });
 
@@ -123,7 +125,7 @@ function prepare(directory: string, mode: number, account: Account, files: NewFi
 }
 
 /** Lets the command of this user find the administrator's profile, unless the user has profiles already. */
-function linkProfile({ layout }: Plan): { readonly said: string; readonly words: readonly string[] } {
+function linkProfile({ layout }: SetupPlan): { readonly said: string; readonly words: readonly string[] } {
   const { XDG_CONFIG_HOME: configured = "" } = process.env;
   const link = path.join(path.isAbsolute(configured) ? configured : path.join(homedir(), ".config"), "safefile");
   try {
@@ -140,7 +142,7 @@ function linkProfile({ layout }: Plan): { readonly said: string; readonly words:
   }
 }
 
-function historyWarnings({ layout, volume, mirrorDirectory }: Plan, history: string): string[] {
+function historyWarnings({ layout, volume, mirrorDirectory }: SetupPlan, history: string): string[] {
   const found: string[] = [];
   for (const [what, other] of Object.entries({ volume, mirror: mirrorDirectory }))
     if (other !== undefined && statSync(other).dev === statSync(history).dev)
@@ -153,7 +155,7 @@ function historyWarnings({ layout, volume, mirrorDirectory }: Plan, history: str
   return found;
 }
 
-function warnings(plan: Plan): string[] {
+function warnings(plan: SetupPlan): string[] {
   const { layout, volume, history, mirrorUrl, mirrorDirectory, server } = plan;
   const found: string[] = [];
   if (mirrorUrl === undefined)
@@ -165,9 +167,9 @@ function warnings(plan: Plan): string[] {
     found.push("The mirror is on the file system of the volume, so one broken disk takes both. Is a mount missing?");
   if (history !== undefined) found.push(...historyWarnings(plan, history));
   const written = [volume, history, mirrorDirectory].filter((each) => each !== undefined);
-  for (const each of [layout.directory, ...server, ...written].filter((place) => HIDDEN.test(place)))
+  for (const each of [layout.directory, ...server, ...written].filter((location) => HIDDEN.test(location)))
     found.push(`The units hide ${each} from the replicas. Take PrivateTmp out of them.`);
-  for (const each of written.filter((place) => READ_ONLY.test(place)))
+  for (const each of written.filter((location) => READ_ONLY.test(location)))
     found.push(`The units make ${each} read-only. Add it to them as ReadWritePaths.`);
   return found.map((each) => `Warning: ${each}`);
 }

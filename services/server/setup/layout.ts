@@ -1,7 +1,7 @@
 import path from "node:path";
 
 /** Where the files of a set-up are. docs/production.md lists them. */
-export class Layout {
+export class SetupLayout {
   readonly directory: string;
   /** The beginning of the names of its units. It follows the directory, so that a host can have several set-ups. */
   readonly name: string;

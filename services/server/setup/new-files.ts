@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import path from "node:path";
 
-export interface Rights {
+export interface ModeAndOwner {
   readonly mode: number;
   /** Without them, those of this process. */
   readonly uid?: number;
@@ -13,7 +13,7 @@ export interface Rights {
 export class NewFiles {
   readonly #made: string[] = [];
 
-  directory(directory: string, { mode, uid = -1, gid = -1 }: Rights): void {
+  directory(directory: string, { mode, uid = -1, gid = -1 }: ModeAndOwner): void {
     fs.mkdirSync(directory, 0o700);
     this.#made.push(directory);
     fs.chownSync(directory, uid, gid);
@@ -21,7 +21,7 @@ export class NewFiles {
   }
 
   /** Nobody else can open the file before it has its rights. */
-  file(file: string, text: string, { mode, uid = -1, gid = -1 }: Rights): void {
+  file(file: string, text: string, { mode, uid = -1, gid = -1 }: ModeAndOwner): void {
     const handle = fs.openSync(file, "wx", 0o600);
     this.#made.push(file);
     try {
@@ -57,7 +57,8 @@ export class NewFiles {
 export function replaceFile(file: string, text: string): void {
   const target = fs.realpathSync(file);
   const { mode, uid, gid } = fs.statSync(target);
-  const [files, next] = [new NewFiles(), `${target}.${randomBytes(6).toString("hex")}`];
+  const files = new NewFiles();
+  const next = `${target}.${randomBytes(6).toString("hex")}`;
   try {
     files.file(next, text, { mode: mode & 0o777, uid, gid });
     fs.renameSync(next, target);

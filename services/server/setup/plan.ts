@@ -12,7 +12,7 @@ import { findRedis } from "../redis-program.js";
 import { StartError } from "../start-error.js";
 import { movedBy, type ReplicaAddresses, WILDCARDS } from "./addresses.js";
 import { checkOpenssl, hostsIn, isHost } from "./certificates.js";
-import { Layout } from "./layout.js";
+import { SetupLayout } from "./layout.js";
 
 export interface InitFlags {
   readonly data: string;
@@ -26,8 +26,8 @@ export interface InitFlags {
   readonly redis?: string;
 }
 
-export interface Plan {
-  readonly layout: Layout;
+export interface SetupPlan {
+  readonly layout: SetupLayout;
   readonly volume: string;
   readonly history: string | undefined;
   readonly mirrorUrl: string | undefined;
@@ -47,8 +47,8 @@ const LISTEN = "0.0.0.0:7420";
 const REPLICAS_MAX = 16;
 
 /** Throws StartError, or ConfigError. */
-export function planOf(directory: string, flags: InitFlags): Plan {
-  const layout = new Layout(directory);
+export function planSetup(directory: string, flags: InitFlags): SetupPlan {
+  const layout = new SetupLayout(directory);
   const volume = path.resolve(flags.data);
   const history = flags.history === undefined ? undefined : path.resolve(flags.history);
   checkUnused(layout);
@@ -76,7 +76,7 @@ export function planOf(directory: string, flags: InitFlags): Plan {
   };
 }
 
-function checkUnused({ directory }: Layout): void {
+function checkUnused({ directory }: SetupLayout): void {
   if (!existsSync(directory)) return;
   const found = statSync(directory);
   if (found.isDirectory() && readdirSync(directory).length === 0) {
@@ -94,25 +94,27 @@ function checkUnused({ directory }: Layout): void {
 
 /** Callers could read keys that lie in the volume, and a mirror there would be lost with it. */
 function checkApart(named: readonly (readonly [what: string, place: string | undefined])[]): void {
-  const places = named.flatMap(([what, place]) => (place === undefined ? [] : { what, real: realOf(what, place) }));
-  for (const inner of places)
-    for (const outer of places)
+  const locations = named.flatMap(([what, location]) =>
+    location === undefined ? [] : { what, real: realOf(what, location) },
+  );
+  for (const inner of locations)
+    for (const outer of locations)
       if (inner !== outer && path.relative(outer.real, inner.real).split("/")[0] !== "..")
         throw new StartError(`${inner.what} (${inner.real}) must lie outside ${outer.what} (${outer.real}).`);
 }
 
-function realOf(what: string, place: string): string {
+function realOf(what: string, location: string): string {
   // A unit has no way to write these in every place, and settings are trimmed.
-  if (/[\p{Cc}\\]|\s$/u.test(place))
+  if (/[\p{Cc}\\]|\s$/u.test(location))
     throw new StartError(`${what} must have no control character, backslash or final space in its path.`);
-  if (existsSync(place)) {
-    if (statSync(place).isDirectory()) return realpathSync(place);
-    throw new StartError(`${what}: ${place} is no directory.`);
+  if (existsSync(location)) {
+    if (statSync(location).isDirectory()) return realpathSync(location);
+    throw new StartError(`${what}: ${location} is no directory.`);
   }
-  const parent = path.dirname(place);
+  const parent = path.dirname(location);
   // A mistyped name or a missing mount must not become an empty volume or mirror.
   if (!existsSync(parent)) throw new StartError(`${what}: ${parent} does not exist. Create or mount it first.`);
-  return path.join(realpathSync(parent), path.basename(place));
+  return path.join(realpathSync(parent), path.basename(location));
 }
 
 function replicasOf({ replicas, listen = LISTEN, metrics }: InitFlags): ReplicaAddresses[] {
@@ -131,14 +133,15 @@ function replicasOf({ replicas, listen = LISTEN, metrics }: InitFlags): ReplicaA
 
 /** A unit has another PATH. */
 function located(program: string): string {
-  const places = (process.env.PATH ?? "").split(":").map((each) => path.resolve(each, program));
-  return places.find(existsSync) ?? program;
+  const locations = (process.env.PATH ?? "").split(":").map((each) => path.resolve(each, program));
+  return locations.find(existsSync) ?? program;
 }
 
 /** The launchers of a package stay where they are in an upgrade, and find its Node. A clone has none that work. */
-function programs(): Pick<Plan, "server" | "command"> {
+function programs(): Pick<SetupPlan, "server" | "command"> {
   const here = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
-  const [top, node] = [here("../../../../"), process.execPath];
+  const top = here("../../../../");
+  const node = process.execPath;
   const isPackage = path.basename(here("../../../")) === "lib";
   if (isPackage && node.includes("/node_modules/node-linux-"))
     return { server: [`${top}bin/safefile-server`], command: [`${top}bin/safefile`] };

@@ -3,16 +3,17 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { StartError } from "../start-error.js";
 import { checkOpenssl, hostsIn, hostsOf, hostWarnings, newServerCertificate } from "./certificates.js";
-import { Layout } from "./layout.js";
+import { SetupLayout } from "./layout.js";
 import { replaceFile } from "./new-files.js";
 
 /** The key stays, so one rename does it, and no replica can read a certificate and a key that do not match. */
 export async function renew(directory: string, more: string | undefined): Promise<string[]> {
-  const layout = new Layout(directory);
+  const layout = new SetupLayout(directory);
   const file = layout.at("certificate");
   try {
     checkOpenssl();
-    const [old, authority] = [read(file), read(layout.at("authority"))];
+    const old = read(file);
+    const authority = read(layout.at("authority"));
     if (!old.verify(authority.publicKey))
       throw new StartError(`It is not from the authority ${layout.at("authority")}. Renew it where it came from.`);
     const text = newServerCertificate(layout, [...hostsOf(old), ...(more === undefined ? [] : hostsIn(more))]);

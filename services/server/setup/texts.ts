@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { stringify } from "yaml";
 import { hostAndPortOf } from "../../config/address.js";
 import { addressOf, localAddressOf } from "./addresses.js";
-import type { Plan } from "./plan.js";
+import type { SetupPlan } from "./plan.js";
 
 const REDIS_USER = "safefile";
 /** Those of docs/production.md. */
@@ -12,7 +12,7 @@ const REDIS_RIGHTS =
 
 const yaml = (value: object): string => stringify(value, { lineWidth: 0 });
 
-export const settingsText = ({ layout, volume, history, mirrorUrl, redis, redisUrls }: Plan): string =>
+export const settingsText = ({ layout, volume, history, mirrorUrl, redis, redisUrls }: SetupPlan): string =>
   `# The settings of all replicas. Each one's addresses are in its unit. Restart the replicas after a change.\n${yaml({
     volumeRoot: volume,
     historyRoot: history,
@@ -69,7 +69,7 @@ user default off resetpass ~* &* +@all
 user ${REDIS_USER} on #${hash("sha256", password)} ${REDIS_RIGHTS}
 `;
 
-export function profileText({ replicas, hosts: [host] }: Plan): string {
+export function profileText({ replicas, hosts: [host] }: SetupPlan): string {
   const profile = (addresses: readonly string[]) => ({ addresses, ca: "ca.pem", tokenFile: "admin.token" });
   const local = profile(replicas.map(({ listen }) => localAddressOf(listen)));
   const remote = profile(replicas.map(({ listen }) => addressOf(host, hostAndPortOf(listen).port)));

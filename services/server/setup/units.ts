@@ -1,6 +1,6 @@
 /** The units of a set-up for systemd. */
 import type { ReplicaAddresses } from "./addresses.js";
-import type { Plan } from "./plan.js";
+import type { SetupPlan } from "./plan.js";
 
 /** As in deploy/systemd/safefile.service. */
 const SANDBOX = `NoNewPrivileges=yes
@@ -29,7 +29,7 @@ const mounts = (volume: string, history: string | undefined): string =>
   history === undefined ? word(volume) : `${word(volume)} ${word(history)}`;
 
 /** The units by the ends of their names. `user` runs the replicas, and `owner` may read the authority's key. */
-export function unitsOf(plan: Plan, user: string, owner: string): Map<string, string> {
+export function unitsOf(plan: SetupPlan, user: string, owner: string): Map<string, string> {
   const units = new Map(plan.replicas.map((each, at) => [`${at + 1}.service`, replica(plan, user, at + 1, each)]));
   if (plan.redis) units.set("redis.service", redis(plan, user, plan.redis.program));
   return units
@@ -38,7 +38,7 @@ export function unitsOf(plan: Plan, user: string, owner: string): Map<string, st
     .set("renew.timer", RENEW_TIMER);
 }
 
-function replica(plan: Plan, user: string, number: number, { listen, metrics }: ReplicaAddresses): string {
+function replica(plan: SetupPlan, user: string, number: number, { listen, metrics }: ReplicaAddresses): string {
   const { layout, volume, history, server, command } = plan;
   const before = ["network-online.target", `${layout.name}-recover.service`];
   if (plan.redis) before.push(`${layout.name}-redis.service`);
@@ -74,7 +74,7 @@ ${SANDBOX}
 ${AT_BOOT}`;
 }
 
-const redis = ({ layout }: Plan, user: string, program: string): string => `[Unit]
+const redis = ({ layout }: SetupPlan, user: string, program: string): string => `[Unit]
 Description=Redis of the Safefile replicas
 
 [Service]
@@ -93,7 +93,7 @@ ${SANDBOX}
 
 ${AT_BOOT}`;
 
-const recover = ({ layout, volume, history, server }: Plan, user: string): string => `[Unit]
+const recover = ({ layout, volume, history, server }: SetupPlan, user: string): string => `[Unit]
 Description=Recover the Safefile volume after a power cut
 # An empty mount point would count as nothing to recover.
 RequiresMountsFor=${mounts(volume, history)}
@@ -109,7 +109,7 @@ NoNewPrivileges=yes
 ProtectSystem=full
 `;
 
-const renew = ({ layout, server }: Plan, owner: string): string => `[Unit]
+const renew = ({ layout, server }: SetupPlan, owner: string): string => `[Unit]
 Description=Renew the certificate of the Safefile replicas
 
 [Service]

@@ -19,7 +19,7 @@ export interface CheckpointLimits {
 export class Checkpointer {
   /** The newest barrier that a checkpoint has noted. */
   barrier = 0;
-  private vouched = { barrier: 0, sequence: 0 };
+  private acknowledged = { barrier: 0, sequence: 0 };
   private instant: Checkpoint["instant"];
   private last: JournalEnd = { sequence: 0, segment: 1, offset: 0, bytes: 0 };
   private readonly writes = new Serial();
@@ -40,12 +40,12 @@ export class Checkpointer {
   }
 
   /** Has the first checkpoint that covers all records so far note `barrier`. */
-  vouch(barrier: number): void {
-    this.vouched = { barrier, sequence: this.writer.end.sequence };
+  acknowledge(barrier: number): void {
+    this.acknowledged = { barrier, sequence: this.writer.end.sequence };
   }
 
   /** Has all later checkpoints say that the records so far lie before the instant `id`, and no others. */
-  strike(id: number): void {
+  markCut(id: number): void {
     if (id !== this.instant?.id) this.instant = { id, sequence: this.writer.end.sequence };
   }
 
@@ -74,7 +74,7 @@ export class Checkpointer {
     const aborted = this.journals.foreignAborts;
     const { instant } = this;
     const isFinal = which === "final" && at.sequence === this.writer.end.sequence;
-    const { barrier } = at.sequence >= this.vouched.sequence ? this.vouched : this;
+    const { barrier } = at.sequence >= this.acknowledged.sequence ? this.acknowledged : this;
     if (at.sequence <= this.last.sequence && !isFinal && barrier === this.barrier) return;
     // What resolved the operations must be durable before the checkpoint vouches for it. If the flush fails, nobody
     // knows what is durable, and no checkpoint is written (I10).

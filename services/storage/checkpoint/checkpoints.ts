@@ -1,9 +1,9 @@
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { decodeFrame, encodeHeader, FrameType } from "../journal/frame.js";
+import { decodeFrame, encodeFrameHeader, FrameType } from "../journal/frame.js";
 import type { Packed } from "../journal/packed.js";
 import { type Mark, segmentName } from "../journal/position.js";
 import { type Checkpoint, decodeCheckpoint, encodeCheckpoint } from "../journal/record.js";
@@ -84,7 +84,7 @@ export class Checkpoints {
     const draft = this.volume.control(checkpointDraftName(this.own, this.drafts));
     const directory = this.volume.control("checkpoints");
     try {
-      await this.fill(draft, [encodeHeader(frame, incarnationBytes(incarnation)), payload]);
+      await this.fill(draft, [encodeFrameHeader(frame, incarnationBytes(incarnation)), payload]);
       // Volumes that were made before there were checkpoints have no directory for them.
       if (await succeeded(this.volume.makeDirectory(directory), ["EEXIST"]))
         await this.volume.syncDirectory(this.volume.control("."));

@@ -20,7 +20,7 @@ export class Followed {
   private first = 0;
   private followedFrom = 0;
   /** Looks run one after the other, because they share the readers. */
-  private readonly looks = new Serial();
+  private readonly searches = new Serial();
 
   constructor(
     private readonly volume: Volume,
@@ -31,8 +31,8 @@ export class Followed {
   ) {}
 
   /** Remembers where another reader has found the record of operation `sequence`. */
-  note(sequence: number, place: RecordLocation): void {
-    this.table.set(sequence, place);
+  note(sequence: number, position: RecordLocation): void {
+    this.table.set(sequence, position);
   }
 
   /** As `find`, without a look at the journal. */
@@ -43,10 +43,10 @@ export class Followed {
   /** Where the record of operation `sequence` is; undefined when the journal holds none so far. */
   find(sequence: number): Promise<RecordLocation | undefined> {
     const known = this.table.get(sequence);
-    return known ? Promise.resolve(known) : this.looks.run(() => this.look(sequence));
+    return known ? Promise.resolve(known) : this.searches.run(() => this.search(sequence));
   }
 
-  private async look(sequence: number): Promise<RecordLocation | undefined> {
+  private async search(sequence: number): Promise<RecordLocation | undefined> {
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
     while (!this.table.get(sequence) && this.first > this.lowest) {

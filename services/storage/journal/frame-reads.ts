@@ -69,7 +69,8 @@ const copied = (frame: Frame): Frame => ({ ...frame, payload: new Uint8Array(fra
 /** Sorts the frames of one segment into runs of neighbours. */
 function runsOf(some: PendingRead[]): PendingRead[][] {
   const runs: PendingRead[][] = [];
-  let [start, last] = [0, 0];
+  let start = 0;
+  let last = 0;
   for (const each of some.sort((left, right) => left.at.offset - right.at.offset)) {
     const { offset } = each.at;
     if (runs.length === 0 || offset - last > GAP_BYTES_MAX || offset - start > SPAN_BYTES_MAX) {

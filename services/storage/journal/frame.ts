@@ -42,7 +42,7 @@ export const piecesOf = (payload: Payload): readonly Uint8Array[] =>
 export const bytesIn = (payload: Payload): number => piecesOf(payload).reduce((sum, { length }) => sum + length, 0);
 
 /** The frame's header, to be written right before its payload. */
-export function encodeHeader(frame: Omit<Frame, "payload"> & { payload: Payload }, incarnation: Buffer): Buffer {
+export function encodeFrameHeader(frame: Omit<Frame, "payload"> & { payload: Payload }, incarnation: Buffer): Buffer {
   const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
   header.writeUInt32LE(bytesIn(frame.payload), 4);
   header.writeBigUInt64LE(BigInt(frame.sequence), 8);

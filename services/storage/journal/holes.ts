@@ -8,7 +8,7 @@ const WINDOW_BYTES = 1024 * 1024;
 /** Where a frame has the id of its incarnation. */
 const ID_AT = 24;
 
-type Place = NonNullable<JournalRange["from"]>;
+type ResumePosition = NonNullable<JournalRange["from"]>;
 
 /** Finds where a journal goes on behind records that are damaged, cut off, or gone with their segments. */
 export class Holes {
@@ -30,7 +30,7 @@ export class Holes {
   }
 
   /** The place right before the first sound frame that is later than `from`; undefined when there is none. */
-  async behind(incarnation: IncarnationId, from: Place): Promise<Place | undefined> {
+  async behind(incarnation: IncarnationId, from: ResumePosition): Promise<ResumePosition | undefined> {
     for (const segment of await this.segmentsOf(incarnation, from.segment)) {
       const start = { ...from, segment, offset: segment === from.segment ? from.offset : 0 };
       const found = await unless(["ENOENT"], this.search(incarnation, start));
@@ -39,7 +39,7 @@ export class Holes {
     return undefined;
   }
 
-  private async search(incarnation: IncarnationId, from: Place): Promise<Place | undefined> {
+  private async search(incarnation: IncarnationId, from: ResumePosition): Promise<ResumePosition | undefined> {
     const { volume, recordBytesMax } = this;
     const { segment, sequence = 0 } = from;
     const id = incarnationBytes(incarnation);

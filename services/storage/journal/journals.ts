@@ -3,7 +3,7 @@ import { CACHES } from "../../memory/consumers.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { memoryOf, type OperationRecord, withOwnBytes } from "../../model/record.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FrameType } from "./frame.js";
@@ -87,23 +87,23 @@ export class Journals {
    */
   async append(...records: readonly OperationRecord[]): Promise<Appended> {
     // If the instant was struck meanwhile, this look notes the end of the journal first (H17).
-    if (this.packed.isInstantAhead) await this.packed.refresh();
+    if (this.packed.isCutPending) await this.packed.refresh();
     const payloads = records.map(encodeInPieces);
-    const places = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
+    const positions = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
     for (const [at, record] of records.entries()) {
-      this.own.set(partsOf(record.operation).sequence, places[at] as Appended);
+      this.own.set(partsOf(record.operation).sequence, positions[at] as Appended);
       this.cache.set(record.operation, withOwnBytes(record));
     }
-    return places[0] as Appended;
+    return positions[0] as Appended;
   }
 
   /**
    * Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. Of a group,
-   * `operation` is the carrier, and `riders` are the others in their order.
+   * `operation` is the carrier, and `followers` are the others in their order.
    */
-  async abort(operation: OperationId, reason: string, riders: readonly OperationId[] = []): Promise<void> {
+  async abort(operation: OperationId, reason: string, followers: readonly OperationId[] = []): Promise<void> {
     // The newest first: if a power cut tears the aborts, no record is left without its base.
-    const all = [operation, ...riders.toReversed()];
+    const all = [operation, ...followers.toReversed()];
     // Noted before the abort is durable, so that no checkpoint can leave the abort record behind without naming it. The
     // operation is fenced already, so this is true from now on.
     if (partsOf(operation).incarnation !== this.incarnation) {
@@ -196,10 +196,10 @@ export class Journals {
   /** As `findAll`, for up to `count` operations just before `operation` in its journal. It searches for none of them. */
   async findBefore(operation: OperationId, count: number): Promise<OperationRecord[]> {
     const { incarnation, sequence } = partsOf(operation);
-    const places = incarnation === this.incarnation ? this.own : this.followed.get(incarnation);
+    const positions = incarnation === this.incarnation ? this.own : this.followed.get(incarnation);
     const reads: Promise<OperationRecord | undefined>[] = [];
     for (let each = Math.max(1, sequence - count); each < sequence; each++)
-      if (places?.get(each)) reads.push(this.readPassing(operationId(incarnation, each)));
+      if (positions?.get(each)) reads.push(this.readPassing(operationId(incarnation, each)));
     const records = await Promise.all(reads);
     return records.filter((record) => record !== undefined);
   }
@@ -242,9 +242,9 @@ export class Journals {
   private async positionOf(operation: OperationId): Promise<Position | undefined> {
     const { incarnation, sequence } = partsOf(operation);
     const isOwn = incarnation === this.incarnation;
-    const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
-    if (!place || place.segment < this.scans.firstSegmentOf(incarnation)) return undefined;
-    return { incarnation, segment: place.segment, offset: place.offset };
+    const position = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
+    if (!position || position.segment < this.scans.firstSegmentOf(incarnation)) return undefined;
+    return { incarnation, segment: position.segment, offset: position.offset };
   }
 
   private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {

@@ -13,7 +13,7 @@ export interface Gap {
 }
 
 /** Consecutive packed revisions of a path, and between which times all their dates lie. */
-export interface Period {
+export interface RevisionPeriod {
   readonly first: number;
   readonly last: number;
   readonly earliestMs: number;
@@ -68,7 +68,7 @@ export interface Packed {
   /** By the last look. */
   allows(capability: Capability): boolean;
   /** Whether the last look found an instant that is not struck yet. Then each record needs a look of its own. */
-  readonly isInstantAhead: boolean;
+  readonly isCutPending: boolean;
   /** The number that the last look found. */
   readonly generation: number;
   /** Looks whether packs or marks have changed, and returns a number that grows when they do. */
@@ -108,9 +108,9 @@ export interface Packed {
    */
   below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
   /** Oldest first. "known" goes by the last look. */
-  gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
+  gapsOf(path: FilePath, freshness?: "known"): Promise<readonly Gap[]>;
   /** Newest first, by the last look. Only paths with many revisions in one pack have any. */
-  periodsOf(path: FilePath): Promise<Period[]>;
+  periodsOf(path: FilePath): Promise<RevisionPeriod[]>;
   /** The receipts of the records after `sequence` in a journal, in any order. Passes over damage, as `records` does. */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
   /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
@@ -126,7 +126,7 @@ async function* nothing(): AsyncGenerator<never> {}
 /** For readers of journals alone. */
 export const NOTHING_PACKED: Packed = {
   allows: () => false,
-  isInstantAhead: false,
+  isCutPending: false,
   generation: 0,
   refresh: async () => 0,
   markOf: () => undefined,

@@ -2,7 +2,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
 import type { Content } from "../../model/content.js";
-import type { RevisionId } from "../../model/loan.js";
+import type { RevisionId } from "../../model/delta.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type {
@@ -17,7 +17,7 @@ import type {
 import { toWire } from "../../model/wire.js";
 import { hasAnyXattr, NO_XATTRS, type Xattrs } from "../../model/xattrs.js";
 import type { Mark } from "./position.js";
-import { decodeLoan, encodeLoan } from "./stored-loan.js";
+import { decodeDelta, encodeDelta } from "./stored-delta.js";
 
 /** What a checkpoint says of one journal (storage.proto). */
 export interface Checkpoint {
@@ -27,7 +27,7 @@ export interface Checkpoint {
   readonly foreignAborts: readonly OperationId[];
   /** All that the incarnation began before it saw this barrier has ended, and lies before `at`. */
   readonly barrier?: number;
-  /** The newest instant that it has seen struck, and its last durable record then (history/snapshots/instants.ts). */
+  /** The newest instant that it has seen struck, and its last durable record then (history/snapshots/consistent-cuts.ts). */
   readonly instant?: { readonly id: number; readonly sequence: number } | undefined;
 }
 
@@ -86,7 +86,7 @@ export function encodeContent(content: Content): stored.Content {
     body: encodeBody(body),
     blockBytes: sums?.blockBytes ?? 0,
     blockCrc32c: sums?.crcs ?? NO_BYTES,
-    loan: "inline" in body ? undefined : body.loan && encodeLoan(body.loan),
+    loan: "inline" in body ? undefined : body.delta && encodeDelta(body.delta),
   };
 }
 
@@ -99,10 +99,10 @@ function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
 /** `of` names the revision; a change from outside has none, since it never borrows. */
 function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of?: () => RevisionId): Content["body"] {
   if (body.case === "inline") return { inline: body.value };
-  if (body.case === "own" && loan && of) return { own: body.value, loan: decodeLoan(loan), of: of() };
+  if (body.case === "own" && loan && of) return { own: body.value, delta: decodeDelta(loan), of: of() };
   if (body.case !== "object") throw new RangeError("the record has a content without a body");
   const sums = blockBytes > 0 && { sums: { blockBytes, crcs: blockCrc32c } };
-  return { object: body.value, ...sums, ...(loan && { loan: decodeLoan(loan) }) };
+  return { object: body.value, ...sums, ...(loan && { delta: decodeDelta(loan) }) };
 }
 
 function decodeContent(content: stored.Content, of?: () => RevisionId): Content {
@@ -291,7 +291,7 @@ export const encodeOperation = (record: OperationRecord): Uint8Array =>
     traceId: Buffer.from(record.traceId, "hex"),
     changes: record.changes.map(encodeChange),
     large: record.large && encodePart(record.large),
-    carrierOperationId: record.carrier ?? "",
+    carrierOperationId: record.leader ?? "",
   });
 
 /** Throws RangeError for a value that only a newer version of Safefile knows. */
@@ -307,7 +307,7 @@ export function decodeOperation(payload: Uint8Array): OperationRecord {
     labels: record.labels,
     traceId: Buffer.from(record.traceId).toString("hex"),
     ...(record.large && { large: decodePart(record.large) }),
-    ...(record.carrierOperationId && { carrier: record.carrierOperationId as OperationId }),
+    ...(record.carrierOperationId && { leader: record.carrierOperationId as OperationId }),
   };
 }
 

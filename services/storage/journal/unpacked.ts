@@ -79,7 +79,7 @@ export class Unpacked {
         aborted.add(scanned.operation);
         continue;
       }
-      const { operation, timeMs, changes, carrier: decider = operation } = scanned.record;
+      const { operation, timeMs, changes, leader: decider = operation } = scanned.record;
       for (const { path, epoch, revision, baseOperation, baseRevision } of changes) {
         const known = paths.get(path) ?? [];
         known.push({ operation, decider, timeMs, epoch, revision, baseOperation, baseRevision });

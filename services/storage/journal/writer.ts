@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
-import { fromReserve, isFull, isSpending, withoutReserve } from "../../volume/spending.js";
+import { fromReserve, isFull, mayUseReserve, withoutReserve } from "../../volume/reserve-use.js";
 import { DurabilityError, type Handle, ignoreRefusal, type Volume } from "../../volume/volume.js";
-import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
+import { bytesIn, encodeFrameHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { statMember } from "./members.js";
 import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
 import { rescueSegment } from "./rescue.js";
@@ -145,7 +145,7 @@ export class JournalWriter {
       return Promise.reject(new RangeError(`${this.limits.recordBytesMax} bytes in one journal record`));
     return new Promise((done, failed) => {
       const sizeBytes = FRAME_HEADER_BYTES + payloadBytes;
-      this.waiting.push({ type, payload, sizeBytes, space, isFreeing: isSpending(), done, failed });
+      this.waiting.push({ type, payload, sizeBytes, space, isFreeing: mayUseReserve(), done, failed });
       this.flushing ??= withoutReserve(() => this.flush());
     });
   }
@@ -183,7 +183,7 @@ export class JournalWriter {
       this.waiting = [];
       try {
         if (!this.handle) await this.begin();
-        await this.makeRoom(batch.filter((each) => each.space === "ordinary"));
+        await this.preallocate(batch.filter((each) => each.space === "ordinary"));
       } catch (error) {
         const fitting = await this.fitIntoReserves(batch, error);
         for (const each of batch) if (!fitting.includes(each)) each.failed(error);
@@ -199,7 +199,7 @@ export class JournalWriter {
   }
 
   /** Makes room for `batch` beside the reserve. Throws the volume's error when it is full. */
-  private async makeRoom(batch: readonly Waiting[]): Promise<void> {
+  private async preallocate(batch: readonly Waiting[]): Promise<void> {
     if (this.failure) throw this.failure;
     const sizeBytes = sizeOf(batch);
     if (sizeBytes === 0) return;
@@ -218,12 +218,12 @@ export class JournalWriter {
   /** The records of `batch` that find room although `error` has refused the others. */
   private async fitIntoReserves(batch: readonly Waiting[], error: unknown): Promise<Waiting[]> {
     const freeing = batch.filter((each) => each.isFreeing && (each.space === "ordinary" || !this.handle));
-    const hasRoom = freeing.length > 0 && isFull(error) && (await this.makeLittleRoom(sizeOf(freeing)));
-    return batch.filter((each) => (each.space === "reserve" ? this.handle : hasRoom && each.isFreeing));
+    const hasSpace = freeing.length > 0 && isFull(error) && (await this.preallocateMinimum(sizeOf(freeing)));
+    return batch.filter((each) => (each.space === "reserve" ? this.handle : hasSpace && each.isFreeing));
   }
 
   /** Zeroes only what is needed: in this segment if the volume allows, or else in a new one from its reserve. */
-  private async makeLittleRoom(sizeBytes: number): Promise<boolean> {
+  private async preallocateMinimum(sizeBytes: number): Promise<boolean> {
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
     const done = (call: Promise<void>): Promise<boolean> =>
       call.then(
@@ -247,7 +247,7 @@ export class JournalWriter {
     for (const each of batch) {
       sequence += 1;
       const frame = { ...each, sequence, durableSequence: this.durableSequence };
-      buffers.push(encodeHeader(frame, this.id), ...piecesOf(each.payload));
+      buffers.push(encodeFrameHeader(frame, this.id), ...piecesOf(each.payload));
       appended.push({ incarnation: this.incarnation, segment: this.segment, offset, sequence, bytesBefore: bytes });
       offset += each.sizeBytes;
       bytes += each.sizeBytes;

@@ -1,6 +1,6 @@
 import { Cache } from "../../memory/cache.js";
 import { bytesInRecord, type Content, sameBytes } from "../../model/content.js";
-import { compose, composeAll, isLent, keyOf, lentRange, type RevisionId, type Run } from "../../model/loan.js";
+import { baseRange, compose, composeAll, isFromBase, keyOf, type RevisionId, type Run } from "../../model/delta.js";
 import { ContentCorruptError } from "./corrupt.js";
 
 /** Runs that are shorter are joined, or each line of a log would be a write or a message of its own. */
@@ -28,8 +28,8 @@ interface Link {
 }
 
 /** Follows chains, and keeps the last ones. Each change of a file then adds one record to the chain of its base. */
-export class Chains {
-  private readonly known = new Cache<string, Chain>("chains", {
+export class DeltaChains {
+  private readonly known = new Cache<string, DeltaChain>("chains", {
     unitsOf: ({ runs, root }) => 1 + runs.length + Math.ceil(bytesInRecord(root) / HELD_BYTES_MAX),
   });
 
@@ -40,27 +40,33 @@ export class Chains {
   }
 
   /** `generation` is that of the packs at a look right before. Throws ContentCorruptError. */
-  async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<Chain> {
+  async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<DeltaChain> {
     const nameOf = (id: RevisionId): string => `${generation} ${id.operation} ${keyOf(id)}`;
     const links: Run<Link>[][] = [];
-    let [id, wanted] = [first, sha256];
+    let id = first;
+    let wanted = sha256;
     let rest = this.known.get(nameOf(id));
     while (!rest) {
       const content = await this.contents.find(id);
       if (!content || !sameBytes(content.sha256, wanted)) throw missing(id);
       if (!("own" in content.body)) {
-        rest = new Chain(this.contents, content, lentRange(0, content.sizeBytes), 0);
+        rest = new DeltaChain(this.contents, content, baseRange(0, content.sizeBytes), 0);
         break;
       }
-      const { own, loan } = content.body;
+      const { own, delta } = content.body;
       // A copy, because a view would keep its whole record.
       const link = { id, own: own.length <= HELD_BYTES_MAX ? new Uint8Array(own) : undefined };
-      links.push(loan.runs.map(({ source, offset, length }) => ({ source: source && link, offset, length })));
-      [id, wanted] = [loan.lender, loan.lenderSha256];
+      links.push(delta.runs.map(({ source, offset, length }) => ({ source: source && link, offset, length })));
+      [id, wanted] = [delta.deltaBase, delta.baseSha256];
       rest = this.known.get(nameOf(id));
     }
     if (links.length === 0) return rest;
-    const chain = new Chain(this.contents, rest.root, composeAll([...links, rest.runs]), links.length + rest.links);
+    const chain = new DeltaChain(
+      this.contents,
+      rest.root,
+      composeAll([...links, rest.runs]),
+      links.length + rest.links,
+    );
     this.known.set(nameOf(first), chain);
     return chain;
   }
@@ -70,7 +76,7 @@ export class Chains {
  * The records through which a content in a journal borrows, back to its root: the first lender that an object, a record
  * or a pack has whole. Compaction and retention may outdate a chain at any moment. It then fails, and is followed anew.
  */
-class Chain {
+class DeltaChain {
   constructor(
     private readonly contents: RevisionContents,
     readonly root: Content,
@@ -83,7 +89,7 @@ class Chain {
   async *read(from: number, to: number, readRoot: RootReader): AsyncGenerator<Uint8Array> {
     let parts: Uint8Array[] = [];
     let partsBytes = 0;
-    for await (const part of this.parts(compose(lentRange(from, to), this.runs), readRoot)) {
+    for await (const part of this.parts(compose(baseRange(from, to), this.runs), readRoot)) {
       parts.push(part);
       partsBytes += part.length;
       if (partsBytes < CHUNK_BYTES) continue;
@@ -111,7 +117,7 @@ class Chain {
         }
         position = end;
       }
-      if (runs[at] && isLent(runs[at]!) && runs[at]!.offset <= position)
+      if (runs[at] && isFromBase(runs[at]!) && runs[at]!.offset <= position)
         throw new ContentCorruptError("the base of a delta is too short");
     }
   }
@@ -130,7 +136,7 @@ function endOfPass(runs: readonly Run<unknown>[], first: number): number {
   let end = runs[first]!.offset;
   for (let at = first; at < runs.length; at++) {
     const run = runs[at]!;
-    if (!isLent(run)) continue;
+    if (!isFromBase(run)) continue;
     if (run.offset > end + SKIP_BYTES_MAX) break;
     end = run.offset + run.length;
   }

@@ -1,7 +1,7 @@
 import { createHash, hash } from "node:crypto";
 import { BackupVersionError } from "../../errors/index.js";
 import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
-import type { RevisionId } from "../../model/loan.js";
+import type { RevisionId } from "../../model/delta.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { Capability } from "../../old-formats/capabilities.js";
 import { throwIfCancelled } from "../../volume/cancellation.js";
@@ -9,7 +9,7 @@ import { linkOnce } from "../../volume/repeats.js";
 import { sparseReader } from "../../volume/sparse-reader.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
-import { Chains, type RevisionContents, type RootReader } from "./chain.js";
+import { DeltaChains, type RevisionContents, type RootReader } from "./chain.js";
 import { ContentCorruptError } from "./corrupt.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -37,14 +37,14 @@ export interface PackedContents {
  * Compaction moves both into packs. A content that borrows has only its own bytes in its record.
  */
 export class Store {
-  private readonly chains: Chains;
+  private readonly chains: DeltaChains;
 
   constructor(
     private readonly volume: Volume,
     private readonly packed: PackedContents,
     private readonly contents: RevisionContents,
   ) {
-    this.chains = new Chains(contents);
+    this.chains = new DeltaChains(contents);
   }
 
   emptyCaches(): void {
@@ -158,7 +158,7 @@ export class Store {
     }
     const isWhole = to - from === sizeBytes;
     if ("own" in body) {
-      const chunks = this.readBorrowed(content, body.of, from, to);
+      const chunks = this.readDelta(content, body.of, from, to);
       return yield* isWhole ? digested(chunks, content, "the revisions that it is a delta of") : chunks;
     }
     const where = `object ${body.object}`;
@@ -188,7 +188,7 @@ export class Store {
     return body.packed ? this.packed.read(content, from, to) : this.readObject(content, body.object, from, to);
   }
 
-  private async *readBorrowed(content: Content, id: RevisionId, from: number, to: number): AsyncGenerator<Uint8Array> {
+  private async *readDelta(content: Content, id: RevisionId, from: number, to: number): AsyncGenerator<Uint8Array> {
     const readRoot: RootReader = (root, start, end) =>
       to - from === content.sizeBytes ? this.readUnchecked(root, start, end) : this.read(root, start, end - start);
     for (let position = from; ; ) {

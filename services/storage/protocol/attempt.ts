@@ -16,9 +16,9 @@ import {
 import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
-import { laneCounts } from "./lane/counts.js";
-import { type CommitTarget, LANE_PATHS_MAX, type Prefill } from "./lane/jobs.js";
-import { laneOf } from "./lane/lane.js";
+import { fastPathCounts } from "./fast-path/counts.js";
+import { fastPathOf } from "./fast-path/fast-path.js";
+import { type CommitTarget, FAST_PATH_PATHS_MAX, type Prefill } from "./fast-path/jobs.js";
 import { followsCopy } from "./moved-files.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";
@@ -26,7 +26,7 @@ import { leafOf, type Part } from "./part.js";
 import { directoryTarget } from "./publication.js";
 import type { Resolver } from "./resolver.js";
 import { stageParts, unlinkLinks, vacate } from "./staged-parts.js";
-import { fateOf, notStaged } from "./staging.js";
+import { notStaged, stagedStateOf } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
 const DIRECTORY_ATTEMPTS_MAX = 16;
@@ -69,14 +69,14 @@ export class Attempt implements AsyncDisposable {
   private reached: "new" | "staged" | "committed" | "published" = "new";
   private journaled: OperationRecord | undefined;
   /** The records of the other changes of its group, which commit with it or not at all. */
-  riders: readonly OperationRecord[] = [];
+  followers: readonly OperationRecord[] = [];
   /** Open staged files, by index of the part; none where no file is made. */
   private readonly files: (Handle | undefined)[] = [];
   /** Attributes of those files right after they were published, as far as they were read. */
   private readonly published: (Stat | undefined)[] = [];
   private readonly owned: OwnedBatons;
   /** Whether a single file may be published in a read-only directory. */
-  private lifts = false;
+  private overridesMode = false;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
   /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
@@ -120,19 +120,19 @@ export class Attempt implements AsyncDisposable {
     const hintOf = this.shared.batons.hintsFor(paths, indexed);
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
     // The lane makes one call after the other, and a network volume answers several at once in the time of one.
-    const pathsMax = this.volume.kind === "local" ? LANE_PATHS_MAX : 1;
-    const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, prefills, hintOf) : undefined;
+    const pathsMax = this.volume.kind === "local" ? FAST_PATH_PATHS_MAX : 1;
+    const entered = isPlain && paths.length <= pathsMax ? await this.enterFastPath(paths, prefills, hintOf) : undefined;
     if (!entered) await this.stage();
     const missing = paths.filter((path) => !this.owned.has(path));
     if (missing.length > 0) await this.owned.takeAll(missing, signal, hintOf);
     const files: readonly (Handle | undefined)[] = this.files;
-    return { files, looks: entered?.looks ?? [], isStillStaged: entered?.isStillStaged === true };
+    return { files, probes: entered?.probes ?? [], isStillStaged: entered?.isStillStaged === true };
   }
 
-  private async enterLane(paths: readonly FilePath[], prefills: readonly (Prefill | undefined)[], hintOf: Hints) {
-    const known = await this.shared.batons.forLane(paths, hintOf);
+  private async enterFastPath(paths: readonly FilePath[], prefills: readonly (Prefill | undefined)[], hintOf: Hints) {
+    const known = await this.shared.batons.forFastPath(paths, hintOf);
     this.reached = "staged";
-    const entered = await laneOf(this.volume).enter({
+    const entered = await fastPathOf(this.volume).enter({
       operation: this.operation,
       directory: this.asDirectory ? this.stagedAt : undefined,
       parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", prefills[at]]),
@@ -192,10 +192,10 @@ export class Attempt implements AsyncDisposable {
   }
 
   /** Makes the record durable (I1), behind those of its riders. */
-  async journal(record: OperationRecord, riders: readonly OperationRecord[] = []): ReturnType<Journals["append"]> {
-    [this.journaled, this.riders] = [record, riders];
+  async journal(record: OperationRecord, followers: readonly OperationRecord[] = []): ReturnType<Journals["append"]> {
+    [this.journaled, this.followers] = [record, followers];
     try {
-      return await this.shared.journals.append(...riders, record);
+      return await this.shared.journals.append(...followers, record);
     } catch (error) {
       // Only a failed flush may leave the record on the disk. After any other failure, such as a full volume, nothing
       // of it is there, so the operation needs no abort record.
@@ -210,8 +210,11 @@ export class Attempt implements AsyncDisposable {
    * incarnation was declared dead meanwhile. `isNew` has a single file published so that it replaces nothing.
    * `keepsBaton` has the lane leave the baton to `keepBaton`.
    */
-  async commit(live: LiveName | undefined, { isNew = false, keepsBaton = false, lifts = false } = {}): Promise<void> {
-    this.lifts = lifts;
+  async commit(
+    live: LiveName | undefined,
+    { isNew = false, keepsBaton = false, overridesMode = false } = {},
+  ): Promise<void> {
+    this.overridesMode = overridesMode;
     const createOnly = !this.asDirectory && (isNew || this.parts[0]?.createOnly);
     if (this.asDirectory || !live) await this.commitBy(() => this.commitDirectory());
     else
@@ -221,7 +224,7 @@ export class Attempt implements AsyncDisposable {
     if (this.reached === "published") return;
     // Another process may have removed the created file at once. A rival then found it unpublished, and stopped the operation.
     const isGone = createOnly && !(await succeeded(this.volume.unlink(this.name), ["ENOENT"]));
-    if (isGone && (await this.fate()) === "STOPPED") throw this.fencedError();
+    if (isGone && (await this.stagedState()) === "STOPPED") throw this.fencedError();
     this.reached = "committed";
   }
 
@@ -229,7 +232,7 @@ export class Attempt implements AsyncDisposable {
   private async commitAt(live: LiveName, change: (target: LiveName) => Promise<void>): Promise<void> {
     if (await this.commitBy(() => change(live))) return;
     for (let attempt = 0; attempt < DIRECTORY_ATTEMPTS_MAX; attempt++) {
-      const again = await this.volume.locateWithParents(live.path, !this.lifts);
+      const again = await this.volume.locateWithParents(live.path, !this.overridesMode);
       this.madeDirectories.push(...again.made);
       await using target = again.live;
       if (await this.commitBy(() => change(target))) return;
@@ -240,14 +243,14 @@ export class Attempt implements AsyncDisposable {
   private commitDirectory(): Promise<void> {
     const target = this.volume.kind === "local" && this.record && directoryTarget(this.record);
     const committed = this.volume.control(committedName(this.operation));
-    return target ? this.publishOnLane(target, false) : this.commitAlone("rename", committed);
+    return target ? this.publishOnFastPath(target, false) : this.commitAlone("rename", committed);
   }
 
   private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
     // On a network volume each call is a trip, and `finish` makes those after the commit point at the same time.
-    if (this.volume.kind === "network") return this.commitAlone(by, this.lifts ? live : guarded(live));
-    const published = this.publishOnLane({ by, live }, keepsBaton);
-    if (!this.lifts) return published;
+    if (this.volume.kind === "network") return this.commitAlone(by, this.overridesMode ? live : guarded(live));
+    const published = this.publishOnFastPath({ by, live }, keepsBaton);
+    if (!this.overridesMode) return published;
     return published.catch((error) =>
       ["EACCES", "EXDEV"].includes(codeOf(error) ?? "") ? this.commitAlone(by, live) : Promise.reject(error),
     );
@@ -262,9 +265,9 @@ export class Attempt implements AsyncDisposable {
   }
 
   /** Commits and finishes in one trip. Where the lane ends after the commit point, `finish` does the rest. */
-  private async publishOnLane(target: CommitTarget<LiveName>, keepsBaton: boolean): Promise<void> {
+  private async publishOnFastPath(target: CommitTarget<LiveName>, keepsBaton: boolean): Promise<void> {
     const moves = keepsBaton ? [] : [...this.owned].map(([path, baton]) => [baton, this.passedOn(path)] as const);
-    const { reached, stats, error } = await laneOf(this.volume).publish({
+    const { reached, stats, error } = await fastPathOf(this.volume).publish({
       staged: this.stagedAt,
       files: this.openFiles,
       target,
@@ -275,7 +278,7 @@ export class Attempt implements AsyncDisposable {
     for (const file of this.files) this.published.push(file && stats.shift());
     if (reached !== "finished") return;
     if (!keepsBaton) this.owned.clear();
-    laneCounts.finished += 1;
+    fastPathCounts.finished += 1;
     for (const [, finished] of moves) this.shared.batons.note(finished);
   }
 
@@ -298,15 +301,15 @@ export class Attempt implements AsyncDisposable {
       return true;
     } catch (error) {
       if (codeOf(error) !== "ENOENT") throw error;
-      const found = await this.fate();
+      const found = await this.stagedState();
       if (found === "STOPPED") throw this.fencedError();
       if (found === "UNKNOWN") throw new OutcomeUnknownError({ path: this.path, operationId: this.operation }, error);
       return found !== "STAGED";
     }
   }
 
-  private fate(): ReturnType<typeof fateOf> {
-    return fateOf(this.volume, this.operation, this.stagedAt);
+  private stagedState(): ReturnType<typeof stagedStateOf> {
+    return stagedStateOf(this.volume, this.operation, this.stagedAt);
   }
 
   /** Whether to keep the baton: that of a single file, if this replica also made the change before, `periodMs` ago. */
@@ -319,7 +322,7 @@ export class Attempt implements AsyncDisposable {
   keepBaton(onMoved: () => void): boolean {
     if (!this.shared.batons.kept.keep(this.batonOf(this.path), onMoved)) return false;
     this.owned.clear();
-    laneCounts.kept += Number(this.reached === "published");
+    fastPathCounts.kept += Number(this.reached === "published");
     return true;
   }
 
@@ -335,16 +338,16 @@ export class Attempt implements AsyncDisposable {
     if (isLeft && this.record?.changes.some(followsCopy)) await this.closeFiles();
     const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
     const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
-    await Promise.all([this.look(), ...paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path)))]);
+    await Promise.all([this.statAll(), ...paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path)))]);
     if (left) throw left;
     return this.published;
   }
 
   /** Reads the attributes of the published files. Where that fails, the next operation on the path compares the contents. */
-  private async look(): Promise<void> {
-    const looks = this.files.map((file, part) => this.published[part] ?? file?.stat());
-    for (const [part, look] of (await Promise.allSettled(looks)).entries())
-      if (look.status === "fulfilled") this.published[part] = look.value;
+  private async statAll(): Promise<void> {
+    const probes = this.files.map((file, part) => this.published[part] ?? file?.stat());
+    for (const [part, result] of (await Promise.allSettled(probes)).entries())
+      if (result.status === "fulfilled") this.published[part] = result.value;
   }
 
   /** The baton of `path` as this operation leaves it when it has committed. */
@@ -363,12 +366,12 @@ export class Attempt implements AsyncDisposable {
     if (this.reached === "new") return "NOT_COMMITTED";
     const fenced = this.volume.control(fencedName(this.operation));
     const isOurs = await succeeded(this.volume.rename(this.name, fenced), ["ENOENT"]);
-    const found = await this.fate();
+    const found = await this.stagedState();
     // It committed by link before it was fenced. The fenced name would later make it look like a stopped operation.
     if (found === "COMMITTED") await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
-    const riders = this.riders.map(({ operation }) => operation);
-    if (this.record) await this.shared.journals.abort(this.operation, reason, riders);
+    const followers = this.followers.map(({ operation }) => operation);
+    if (this.record) await this.shared.journals.abort(this.operation, reason, followers);
     // The fenced name must stay until this incarnation is closed. Its content need not.
     for (const file of this.files) await file?.truncate(0);
     if (this.asDirectory) await unlinkLinks(this.volume, fencedName(this.operation), this.files);

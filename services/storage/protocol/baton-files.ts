@@ -4,6 +4,7 @@ import type { Disk } from "../../volume/disk.js";
 import { codeOf, succeeded } from "../../volume/volume.js";
 import {
   type Baton,
+  type BatonLocation,
   BLANK,
   batonDirectory,
   batonName,
@@ -11,12 +12,11 @@ import {
   coldBaton,
   type Hint,
   newestBaton,
-  type Place,
   shardOf,
 } from "./baton.js";
 
 /** A listing that runs beside a rename may miss both names, so a look lists a few times. */
-export const LOOKS_MAX = 4;
+export const LISTINGS_MAX = 4;
 /** Not ESTALE, which does not say that a name is gone: a baton would stay unfinished, or a hot path seem cold. */
 export const GONE = ["ENOENT"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
@@ -41,7 +41,7 @@ export interface Warming {
 export interface BatonLayout {
   /** False if an upgrade will drop these batons. Then none may hold anything that the packs lack. */
   readonly isLasting: boolean;
-  placeOf(hash: PathHash): Place;
+  locationOf(hash: PathHash): BatonLocation;
   take(
     hash: PathHash,
     maker: () => OperationId,
@@ -49,14 +49,14 @@ export interface BatonLayout {
     path: FilePath,
     hint?: Hint,
   ): Promise<Baton | undefined>;
-  look(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined>;
+  probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined>;
   /** What one listing of the baton's directory tells: "none" for a path without a history, undefined for nothing. */
   inList(hash: PathHash, names: readonly string[], path: FilePath): Promise<Baton | "none" | undefined>;
   below(shard: string): AsyncIterable<Baton>;
   /** What stands for the baton of a path that has records, where `look` finds nothing. Undefined if it is lost then. */
   absent(hash: PathHash): Baton | undefined;
   /** After a power cut: makes again what a path has lost of its files. */
-  mend?(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void>;
+  repair?(hash: PathHash, seen: Baton | undefined, maker: () => OperationId): Promise<void>;
 }
 
 export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton {
@@ -105,13 +105,13 @@ export class BatonFiles {
   }
 
   /** The baton of a hot path. Undefined if the path was cold at some moment of the call. */
-  async look(hash: PathHash): Promise<Baton | undefined> {
-    for (let look = 1; ; look++) {
+  async probe(hash: PathHash): Promise<Baton | undefined> {
+    for (let attempt = 1; ; attempt++) {
       const names = await this.list(hash);
       if (names?.length !== 0) return newestBaton({ hash }, names ?? []);
-      if (look === 1) continue;
+      if (attempt === 1) continue;
       // The listing may have run beside a rename. On a volume that refuses changes, a reader can only list repeatedly.
-      if (await this.removeIfEmpty(hash).catch(() => look >= LOOKS_MAX)) return undefined;
+      if (await this.removeIfEmpty(hash).catch(() => attempt >= LISTINGS_MAX)) return undefined;
     }
   }
 

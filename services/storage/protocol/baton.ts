@@ -2,7 +2,7 @@ import type { OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
 
 /** Says in which directory the baton of a path lies. */
-export interface Place {
+export interface BatonLocation {
   readonly hash: PathHash;
   /** The volume has not been upgraded to format 3. */
   readonly isFormat2?: true;
@@ -23,7 +23,7 @@ export interface Place {
  *
  *     waiting    last is that operation, and owner is its id with an `r`. The next operation has to publish it first
  */
-export interface Baton extends Place {
+export interface Baton extends BatonLocation {
   /** Grows with every owner: the fencing token of the path. */
   readonly epoch: number;
   readonly owner: OperationId;
@@ -67,11 +67,11 @@ export const shardsAmong = (directory: string, names: readonly string[] = []): s
 
 export const shardOf = (hash: PathHash): string => `batons/${hash.slice(0, 2)}`;
 
-export const batonDirectory = ({ hash, isFormat2 }: Place): string =>
+export const batonDirectory = ({ hash, isFormat2 }: BatonLocation): string =>
   `${shardOf(hash)}/${isFormat2 ? hash.slice(2, 4) : hash}`;
 
 /** In format 2, many paths share a directory. */
-const prefixOf = ({ hash, isFormat2 }: Place): string => (isFormat2 ? `${hash}.` : "");
+const prefixOf = ({ hash, isFormat2 }: BatonLocation): string => (isFormat2 ? `${hash}.` : "");
 
 export const batonName = (baton: Baton): string =>
   `${batonDirectory(baton)}/${prefixOf(baton)}${baton.epoch}.${baton.owner}.${baton.last}`;
@@ -85,15 +85,17 @@ export const coldBaton = (hash: PathHash, { last, epochFloor }: ColdHead): Baton
 });
 
 /** The batons of a path in a listing, oldest first. One that ran beside a rename may hold several names. */
-export function batonsIn({ hash, isFormat2 }: Place, names: readonly string[]): Baton[] {
-  const place: Place = isFormat2 ? { hash, isFormat2 } : { hash };
-  const prefix = prefixOf(place);
+export function batonsIn({ hash, isFormat2 }: BatonLocation, names: readonly string[]): Baton[] {
+  const location: BatonLocation = isFormat2 ? { hash, isFormat2 } : { hash };
+  const prefix = prefixOf(location);
   const batons: Baton[] = [];
   for (const name of names) {
     const [, epoch, owner, last] = (name.startsWith(prefix) && BATON.exec(name.slice(prefix.length))) || [];
-    if (epoch) batons.push({ ...place, epoch: Number(epoch), owner: owner as OperationId, last: last as OperationId });
+    if (epoch)
+      batons.push({ ...location, epoch: Number(epoch), owner: owner as OperationId, last: last as OperationId });
   }
   return batons.sort((one, other) => one.epoch - other.epoch || Number(isFinished(one)) - Number(isFinished(other)));
 }
 
-export const newestBaton = (place: Place, names: readonly string[]): Baton | undefined => batonsIn(place, names).at(-1);
+export const newestBaton = (location: BatonLocation, names: readonly string[]): Baton | undefined =>
+  batonsIn(location, names).at(-1);

@@ -4,13 +4,13 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import type { Volume } from "../../volume/volume.js";
-import { type Baton, batonDirectory, batonName, type Hint, isFinished, type Place } from "./baton.js";
+import { type Baton, type BatonLocation, batonDirectory, batonName, type Hint, isFinished } from "./baton.js";
 import { BatonFiles, type BatonLayout, type Claim, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
+import type { Unseen } from "./fast-path/jobs.js";
 import { Gate } from "./gate.js";
 import { HotBatons } from "./hot-batons.js";
 import { KeptBatons } from "./kept-batons.js";
-import type { Unseen } from "./lane/jobs.js";
 
 export { type Baton, batonName, type Hint, isFinished, isWaiting } from "./baton.js";
 
@@ -47,7 +47,7 @@ export class Batons {
     return this.cold.isOn ? this.hot : this.format2;
   }
 
-  private layoutOf({ isFormat2 }: Place): BatonLayout {
+  private layoutOf({ isFormat2 }: BatonLocation): BatonLayout {
     return isFormat2 ? this.format2 : this.hot;
   }
 
@@ -80,7 +80,7 @@ export class Batons {
   }
 
   /** What the lane needs to take the batons of `paths`. */
-  async forLane(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
+  async forFastPath(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
     const known: (Baton | Unseen)[] = [];
     for (const path of paths)
       known.push(this.takeGuess(pathHash(path)) ?? (await this.unseen(path, () => hintOf(path))));
@@ -88,18 +88,18 @@ export class Batons {
   }
 
   private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
-    const place = this.placeOf(path);
+    const location = this.locationOf(path);
     // On a network volume the lane takes only guessed batons.
-    if (!this.cold.isOn || this.volume.kind === "network") return place;
+    if (!this.cold.isOn || this.volume.kind === "network") return location;
     const hinted = await hint();
     const isHinted = hinted !== undefined && hinted !== NO_OPERATION;
-    if (isHinted && !this.cold.mayBePacked(hinted)) return place;
+    if (isHinted && !this.cold.mayBePacked(hinted)) return location;
     const cold = await this.cold.guess(path);
-    return isHinted && cold?.last !== hinted ? place : { ...place, cold };
+    return isHinted && cold?.last !== hinted ? location : { ...location, cold };
   }
 
-  placeOf(path: FilePath): Place {
-    return this.layout.placeOf(pathHash(path));
+  locationOf(path: FilePath): BatonLocation {
+    return this.layout.locationOf(pathHash(path));
   }
 
   /** One try, as `BatonFiles.take`. `maker` gives an operation of this incarnation, to name a new baton after. */
@@ -128,55 +128,55 @@ export class Batons {
   }
 
   /** The baton of a path, or what stands for it while the path is cold. Undefined for a path without a history. */
-  async look(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const place = this.placeOf(path);
-    const { hash } = place;
+  async probe(path: FilePath, hint?: Hint): Promise<Baton | undefined> {
+    const location = this.locationOf(path);
+    const { hash } = location;
     // Spares the caller the work of resolving an own operation. On a volume that refuses changes, reads go on without it.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
-    const baton = await this.layoutOf(place).look(hash, path, hint);
-    return (await this.counts(place)) ? baton : await this.look(path, hint);
+    const baton = await this.layoutOf(location).probe(hash, path, hint);
+    return (await this.counts(location)) ? baton : await this.probe(path, hint);
   }
 
   /**
-   * As `look`, but on a local volume it checks one name before it lists the directory: `likely`, or the name that this
+   * As `probe`, but on a local volume it checks one name before it lists the directory: `likely`, or the name that this
    * replica saw last. If that name is there, it is the baton.
    */
   async see(path: FilePath, likely?: Pick<Baton, "epoch" | "owner" | "last">, hint?: Hint): Promise<Baton | undefined> {
-    const place = this.placeOf(path);
+    const location = this.locationOf(path);
     // Another host's cache may show a name that is gone.
-    if (this.volume.kind === "network" || this.kept.get(place.hash)) return this.look(path, hint);
-    const guessed = likely ? { ...place, ...likely } : this.guess(place.hash);
+    if (this.volume.kind === "network" || this.kept.get(location.hash)) return this.probe(path, hint);
+    const guessed = likely ? { ...location, ...likely } : this.guess(location.hash);
     const isThere = guessed && (await this.volume.stat(this.volume.control(batonName(guessed))));
-    const baton = isThere && (await this.counts(place)) ? guessed : await this.look(path, hint);
-    this.remember(place.hash, baton);
+    const baton = isThere && (await this.counts(location)) ? guessed : await this.probe(path, hint);
+    this.remember(location.hash, baton);
     return baton;
   }
 
   /** Those batons that one trip to the volume finds finished. For the others, `see` has the answer. */
   async seeFinished(paths: readonly FilePath[]): Promise<(Baton | undefined)[]> {
-    const places = paths.map((path) => this.placeOf(path));
-    const lists = (await this.volume.listAll?.(places.map(batonDirectory))) ?? [];
-    return (await this.inLists(paths, places, lists)).map((baton, at) => {
+    const locations = paths.map((path) => this.locationOf(path));
+    const lists = (await this.volume.listAll?.(locations.map(batonDirectory))) ?? [];
+    return (await this.inLists(paths, locations, lists)).map((baton, at) => {
       if (typeof baton !== "object" || !isFinished(baton)) return undefined;
-      this.remember((places[at] as Place).hash, baton);
+      this.remember((locations[at] as BatonLocation).hash, baton);
       return baton;
     });
   }
 
   /**
-   * What listings of the directories of `places` on a local volume tell: a baton, or "none" for a path without a
-   * history. Where an answer is missing, `look` has it.
+   * What listings of the directories of `locations` on a local volume tell: a baton, or "none" for a path without a
+   * history. Where an answer is missing, `probe` has it.
    */
   async inLists(
     paths: readonly FilePath[],
-    places: readonly Place[],
+    locations: readonly BatonLocation[],
     lists: readonly (readonly string[] | undefined)[],
   ) {
     await this.cold.refresh();
-    const found = places.map(async (place, at): Promise<Baton | "none" | undefined> => {
+    const found = locations.map(async (location, at): Promise<Baton | "none" | undefined> => {
       const names = lists[at];
-      if (!names || this.layoutOf(place) !== this.layout) return undefined;
-      return await this.layout.inList(place.hash, names, paths[at] as FilePath);
+      if (!names || this.layoutOf(location) !== this.layout) return undefined;
+      return await this.layout.inList(location.hash, names, paths[at] as FilePath);
     });
     return await Promise.all(found);
   }
@@ -192,9 +192,9 @@ export class Batons {
     else this.left.delete(hash);
   }
 
-  /** Whether a baton that was just seen at `place` says anything. It does not if an upgrade has ended meanwhile. */
-  async counts(place: Place): Promise<boolean> {
-    const layout = this.layoutOf(place);
+  /** Whether a baton that was just seen at `location` says anything. It does not if an upgrade has ended meanwhile. */
+  async counts(location: BatonLocation): Promise<boolean> {
+    const layout = this.layoutOf(location);
     if (!layout.isLasting) await this.cold.refresh();
     return layout.isLasting || layout === this.layout;
   }

@@ -7,9 +7,9 @@ import { statMember, touchMember } from "../journal/members.js";
 /** Clocks that are synchronised differ by less. A comparison that takes longer than half of this proves nothing. */
 export const DIFFERENCE_MS_MAX = 10_000;
 /** How long a clock that agreed with the volume's is trusted until the next comparison. */
-const LOOK_AGAIN_MS = 60_000;
+const RECHECK_MS = 60_000;
 /** The shortest time between two comparisons while the clocks differ. */
-const LOOKS_APART_MS = 1_000;
+const CHECK_INTERVAL_MS_MIN = 1_000;
 /** How far ahead of the clock a base may be dated for the next revision to be dated after it. */
 const SKEW_MS_MAX = 1_000;
 
@@ -53,8 +53,8 @@ export class Clock {
   /** Compares the clocks only when this process's clock has jumped, or when the last comparison is too old. */
   async nowMs(): Promise<number> {
     const ageMs = performance.now() - (this.seen?.atMs ?? Number.NEGATIVE_INFINITY);
-    const isDue = this.isRight() && !this.differed ? ageMs > LOOK_AGAIN_MS : ageMs > LOOKS_APART_MS;
-    if (isDue) await this.look();
+    const isDue = this.isRight() && !this.differed ? ageMs > RECHECK_MS : ageMs > CHECK_INTERVAL_MS_MIN;
+    if (isDue) await this.check();
     const { seen } = this;
     if (this.isRight() || !seen) return Date.now();
     // The last comparison lags by the time that its answer took, and would date a change before its request.
@@ -77,7 +77,7 @@ export class Clock {
   }
 
   /** Compares the clocks; never throws. If the volume fails or answers too late, this process's clock counts. */
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const askedMs = performance.now();
     const volumeMs = await this.volumeMs().catch(() => undefined);
     const atMs = performance.now();

@@ -4,7 +4,7 @@ import { renameOnce } from "../../volume/repeats.js";
 import { HistoryRootError, succeeded, type Volume } from "../../volume/volume.js";
 import { createHistoryMark, replaceHistoryMark } from "./history-mark.js";
 import { TOP_DIRECTORIES } from "./names.js";
-import type { Layout } from "./staging.js";
+import type { StagingLayout } from "./staging.js";
 
 /** `.safefile/format`: what the volume is, and which version of this software may write to it. */
 const Format = z.strictObject({
@@ -14,7 +14,7 @@ const Format = z.strictObject({
 });
 export type Format = z.infer<typeof Format>;
 
-export const VERSION = 3;
+export const FORMAT_VERSION = 3;
 /** The volume was made with format 1, so it begins without a retention policy. */
 export const UPGRADED = "upgraded";
 /** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
@@ -71,7 +71,7 @@ const opened = new WeakSet<Volume>();
  * Reads the format, or creates it on a new volume, with `version`. Throws FormatError if this version cannot serve the
  * volume.
  */
-export async function openFormat(volume: Volume, version = VERSION): Promise<Format> {
+export async function openFormat(volume: Volume, version = FORMAT_VERSION): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
   if (existing !== undefined) {
@@ -151,7 +151,7 @@ export async function writeFormat(volume: Volume, format: Format): Promise<void>
 }
 
 /** How a new incarnation lays out its staged names on this volume. */
-export async function layoutOf(volume: Volume): Promise<Layout> {
+export async function layoutOf(volume: Volume): Promise<StagingLayout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
 }
 
@@ -184,9 +184,9 @@ export function checkFormat(text: string): Format {
       "A move of the history has not ended. Let `safefile-server move-history` end, or run it again.",
     );
   if (isUnfinished(format)) throw new UnfinishedRebuildError();
-  if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
+  if (format.version > FORMAT_VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
-      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,
+      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${FORMAT_VERSION} with [${FEATURES}]; start a newer version`,
     );
   return format;
 }

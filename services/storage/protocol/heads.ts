@@ -8,7 +8,7 @@ import { changeOf, leavesNothing, type OperationRecord, type PathChange, without
 import { untilFresh } from "../../volume/stale-names.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
-import { type Gap, gapAt, HistoryDamagedError, type Packed, type Period } from "../journal/packed.js";
+import { type Gap, gapAt, HistoryDamagedError, type Packed, type RevisionPeriod } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
 import type { Batons } from "./batons.js";
@@ -53,7 +53,7 @@ export class Heads {
     private readonly volume: Volume,
     private readonly journals: Journals,
     entriesMax: number,
-    private readonly batons: Pick<Batons, "look">,
+    private readonly batons: Pick<Batons, "probe">,
     indexedHead?: IndexedHead,
   ) {
     this.lost = new LostChanges(volume, journals, indexedHead);
@@ -80,7 +80,7 @@ export class Heads {
       if (!isDamage(error)) throw error;
       const record = await this.lost.last(path, operation, isBinding);
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
-      if ((await this.batons.look(path))?.last !== operation) throw new MissingRecordError(operation);
+      if ((await this.batons.probe(path))?.last !== operation) throw new MissingRecordError(operation);
       this.journals.onDamage(error);
       return headIn(record);
     }
@@ -152,7 +152,7 @@ export class Heads {
     return this.journals.packed.gapsOf(path);
   }
 
-  periodsOf(path: FilePath): Promise<Period[]> {
+  periodsOf(path: FilePath): Promise<RevisionPeriod[]> {
     return this.journals.packed.periodsOf(path);
   }
 
@@ -169,7 +169,7 @@ export class Heads {
     const baseOf = (of: PathChange) => this.headAt(of.path, of.baseOperation).catch(ignoreDamage);
     let before = await baseOf(change);
     // The riders of a group never were live files.
-    while (before !== undefined && before.record.carrier === record.operation) before = await baseOf(before.change);
+    while (before !== undefined && before.record.leader === record.operation) before = await baseOf(before.change);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
     return before?.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;

@@ -1,7 +1,7 @@
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { type Baton, coldBaton, type Hint, isPathHash, newestBaton, type Place } from "./baton.js";
+import { type Baton, type BatonLocation, coldBaton, type Hint, isPathHash, newestBaton } from "./baton.js";
 import { BatonFiles, type BatonLayout, type Claiming } from "./baton-files.js";
 import type { ColdPaths } from "./cold-paths.js";
 
@@ -14,12 +14,12 @@ export class HotBatons implements BatonLayout {
   constructor(
     private readonly volume: Volume,
     private readonly cold: ColdPaths,
-    private readonly mendLost: (path: FilePath, operation: OperationId) => Promise<unknown>,
+    private readonly repairLost: (path: FilePath, operation: OperationId) => Promise<unknown>,
   ) {
     this.files = new BatonFiles(volume);
   }
 
-  placeOf(hash: PathHash): Place {
+  locationOf(hash: PathHash): BatonLocation {
     return { hash };
   }
 
@@ -30,20 +30,20 @@ export class HotBatons implements BatonLayout {
       headNow: async () => {
         const head = await this.cold.headForWriter(path);
         // A baton that is made anew takes the place of the blank one, whose rename then fails.
-        await this.mendIfLost(path, head.last, hint);
+        await this.repairIfLost(path, head.last, hint);
         return head;
       },
     };
     return this.files.take(hash, warming, claim);
   }
 
-  async look(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
-    const baton = await this.files.look(hash);
+  async probe(hash: PathHash, path: FilePath, hint?: Hint): Promise<Baton | undefined> {
+    const baton = await this.files.probe(hash);
     if (baton) return baton;
     // The manifest comes second: a baton is retired only after the manifest has its head.
     await this.cold.refresh();
     const cold = await this.coldOf(hash, path);
-    return (await this.mendIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.look(hash, path) : cold;
+    return (await this.repairIfLost(path, cold?.last ?? NO_OPERATION, hint)) ? await this.probe(hash, path) : cold;
   }
 
   async inList(hash: PathHash, names: readonly string[], path: FilePath) {
@@ -69,10 +69,10 @@ export class HotBatons implements BatonLayout {
   }
 
   /** A baton is retired only when all changes of its path are packed. So a later change shows a lost baton. */
-  private async mendIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
+  private async repairIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
     const hinted = await hint?.();
     if (!hinted || hinted === head || hinted === NO_OPERATION) return false;
-    await this.mendLost(path, hinted);
+    await this.repairLost(path, hinted);
     return true;
   }
 }

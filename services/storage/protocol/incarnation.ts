@@ -3,13 +3,13 @@ import { z } from "zod";
 import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, redoId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import { codeOf, ignoreRefusal, type Name, type Roots, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
-import { FEATURES, VERSION } from "./format.js";
+import { FEATURES, FORMAT_VERSION } from "./format.js";
 import { closedName, historyBeatName, probeName, stagingOf } from "./names.js";
-import { innerDirectories, type Layout } from "./staging.js";
+import { innerDirectories, type StagingLayout } from "./staging.js";
 
 const Identity = z.object({
   host: z.string(),
@@ -51,11 +51,11 @@ export class Incarnation {
     private readonly volume: Volume,
     readonly id: IncarnationId,
     readonly host: Host,
-    readonly layout: Layout,
+    readonly layout: StagingLayout,
   ) {}
 
   /** On a full or read-only volume the replica serves reads alone until `enter` succeeds. */
-  static async begin(volume: Volume, host: Host, layout: Layout = "flat"): Promise<Incarnation> {
+  static async begin(volume: Volume, host: Host, layout: StagingLayout = "flat"): Promise<Incarnation> {
     const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
     await incarnation.enter().catch(ignoreRefusal);
     return incarnation;
@@ -100,7 +100,7 @@ export class Incarnation {
   private async identify(name: Name): Promise<boolean> {
     const identity = JSON.stringify({
       ...this.host.identity,
-      format: VERSION,
+      format: FORMAT_VERSION,
       features: FEATURES,
       followsIndex: true,
       ...(this.volume.roots && { hasHistoryRoot: true }),

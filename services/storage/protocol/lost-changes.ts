@@ -51,10 +51,10 @@ export class LostChanges {
     const indexed = await this.indexedHead(path).catch((error: unknown) => {
       if (isBinding) throw error;
     });
-    const told = [indexed, ...(await this.packedHeads(path, operation))].map((head) =>
+    const reported = [indexed, ...(await this.packedHeads(path, operation))].map((head) =>
       head ? head.revision + Number(head.operation !== operation && head.operation !== undefined) : 0,
     );
-    return standIn(path, operation, Math.max(below.revision + 1, covered, ...told), below);
+    return standIn(path, operation, Math.max(below.revision + 1, covered, ...reported), below);
   }
 
   /** What the head tables and the receipt of `operation` tell, as far as they are sound. */

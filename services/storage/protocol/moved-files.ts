@@ -69,8 +69,8 @@ export async function deliver(
 /** After the publication: names each of `files` that is not at its target itself. It never throws, as all is committed. */
 export function warnOfCopies(volume: Volume, files: readonly Identified[], warnings: Warnings): Promise<void> {
   return eachOf(files, PARALLEL, async ({ path, inode }) => {
-    const look = volume.refresh(path).then(() => volume.peek(path));
-    if ((await look.catch(() => undefined))?.inode === inode) return;
+    const probe = volume.refresh(path).then(() => volume.peek(path));
+    if ((await probe.catch(() => undefined))?.inode === inode) return;
     warnings.add(
       `${path} is a copy of the file that was moved, because the service may not make a hard link to it. A program that has the file open must open it anew`,
     );

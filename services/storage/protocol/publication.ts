@@ -1,11 +1,14 @@
 import type { OperationRecord } from "../../model/record.js";
-import { type CommitTarget, LANE_PATHS_MAX } from "./lane/jobs.js";
+import { type CommitTarget, FAST_PATH_PATHS_MAX } from "./fast-path/jobs.js";
 import { followsCopy } from "./moved-files.js";
 import { committedName, DELETED, deleteLeaf, writeLeaf } from "./names.js";
 
 /** How the lane publishes a staged directory. Undefined for what only the resolver takes: many paths, directories, captures, and files that follow their copies. */
 export function directoryTarget({ operation, changes }: OperationRecord): CommitTarget<never> | undefined {
-  if (changes.length > LANE_PATHS_MAX || changes.some(({ kind, captured }) => captured || kind.endsWith("_DIRECTORY")))
+  if (
+    changes.length > FAST_PATH_PATHS_MAX ||
+    changes.some(({ kind, captured }) => captured || kind.endsWith("_DIRECTORY"))
+  )
     return undefined;
   if (changes.some(followsCopy)) return undefined;
   return {

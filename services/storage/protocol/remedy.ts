@@ -21,7 +21,7 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
   if (meaning === "quota") return "To end that, raise the quota, or free some space within it.";
   if (meaning === "readOnly") return "To end that, make the volume writable.";
   if (!(cause instanceof NotPlainError) && !["denied", "elsewhere", "busy"].includes(meaning ?? "")) return "";
-  const { directory, entry } = await lookAt(volume, path);
+  const { directory, entry } = await probeOne(volume, path);
   const uid = volumeUser().uid;
   const isForeign = ({ stat }: Entry): boolean => uid !== 0 && stat !== undefined && stat.owner.uid !== uid;
   if (cause instanceof NotPlainError) {
@@ -43,7 +43,7 @@ export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): 
 }
 
 /** Goes from the root towards `path`: the last directory on the way, and the entry in it at which the way ends. */
-async function lookAt(volume: Volume, path: FilePath): Promise<{ directory: Entry; entry?: Entry }> {
+async function probeOne(volume: Volume, path: FilePath): Promise<{ directory: Entry; entry?: Entry }> {
   let directory: Entry = { path: ".", stat: undefined };
   for (const each of [...ancestorsOf(path).reverse(), path]) {
     const stat = await volume.peek(each).catch(() => undefined);

@@ -236,8 +236,8 @@ export class Resolver {
   ): Promise<void> {
     const leaf = this.volume.control(`${directory}/${name}`);
     const parents: FilePath[] = [];
-    const look = (): Promise<Pick<Stat, "type"> | undefined> => this.volume.stat(leaf);
-    for (let stats = type ? { type } : await look(); stats; stats = await look()) {
+    const probe = (): Promise<Pick<Stat, "type"> | undefined> => this.volume.stat(leaf);
+    for (let stats = type ? { type } : await probe(); stats; stats = await probe()) {
       const { live, made } = await this.volume.locateWithParents(path);
       parents.push(...made);
       await using target = live;

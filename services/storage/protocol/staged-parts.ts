@@ -1,6 +1,6 @@
 import { eachOf } from "../../model/each.js";
 import { type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
-import { LIKELY_MODE } from "./lane/enter.js";
+import { LIKELY_MODE } from "./fast-path/enter.js";
 import { uploadName, writeLeaf } from "./names.js";
 import type { Part } from "./part.js";
 

@@ -9,20 +9,20 @@ import { type IncarnationId, type OperationId, partsOf } from "../../model/opera
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { fencedName, stagedName, stagingOf } from "./names.js";
 
-export type Layout = "flat" | "spread";
+export type StagingLayout = "flat" | "spread";
 
 /** Part of the storage format. */
 const SPREAD = 16;
-const LAYOUTS: readonly Layout[] = ["flat", "spread"];
+const LAYOUTS: readonly StagingLayout[] = ["flat", "spread"];
 
-export function stagedNameIn(layout: Layout, operation: OperationId): string {
+export function stagedNameIn(layout: StagingLayout, operation: OperationId): string {
   if (layout === "flat") return stagedName(operation);
   const { incarnation, sequence } = partsOf(operation);
   return `${stagingOf(incarnation)}/${sequence % SPREAD}/${operation}`;
 }
 
 /** The directories that a layout has inside the staging directory of an incarnation. */
-export const innerDirectories = (layout: Layout, incarnation: IncarnationId): string[] =>
+export const innerDirectories = (layout: StagingLayout, incarnation: IncarnationId): string[] =>
   Array.from({ length: layout === "flat" ? 0 : SPREAD }, (_, at) => `${stagingOf(incarnation)}/${at}`);
 
 /** Whether an entry of a staging directory is one of `innerDirectories`. */
@@ -45,7 +45,7 @@ export async function fenceStaged(volume: Volume, operation: OperationId): Promi
 export const notStaged = (error: unknown): unknown => (codeOf(error) === "ENOENT" ? new DrainingError(error) : error);
 
 /** Where the staged name of an own operation went. The order matters: the staging directory is looked up last. */
-export async function fateOf(
+export async function stagedStateOf(
   volume: Volume,
   operation: OperationId,
   staged: string,

@@ -1,7 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished, isWaiting, waitingBaton } from "./baton.js";
@@ -18,7 +18,7 @@ const PARALLEL = 16;
  * they could not publish say so. Such an operation counts as resolved, so it holds up no checkpoint, no barrier and not
  * the end of its incarnation. Its files stay in `committed/`, and any replica may publish them.
  */
-export class Waiting {
+export class WaitingOperations {
   private readonly resolver: Resolver;
 
   constructor(
@@ -33,7 +33,7 @@ export class Waiting {
   async begin({ record: { operation }, paths }: UnpublishedError): Promise<boolean> {
     if (!this.batons.layout.isLasting) return false;
     await eachOf(paths, PARALLEL, async (path) => {
-      const baton = await this.batons.look(path);
+      const baton = await this.batons.probe(path);
       // The rename fails only if another replica has published the path, or has let it wait.
       if (baton?.owner === operation && !isFinished(baton))
         await orFromReserve(() => this.batons.move(baton, waitingBaton(baton)));
@@ -46,7 +46,7 @@ export class Waiting {
     const found = new Map<FilePath, Baton>();
     const record = await this.journals.find(operation).catch(ignoreDamage);
     await eachOf(record?.changes ?? [], PARALLEL, async ({ path }) => {
-      const baton = await this.batons.look(path);
+      const baton = await this.batons.probe(path);
       if (baton && isWaiting(baton) && baton.last === operation) found.set(path, baton);
     });
     return found;

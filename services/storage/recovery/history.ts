@@ -6,7 +6,7 @@ import { byEpoch } from "../../model/record.js";
 export interface Recorded {
   readonly operation: OperationId;
   /** The last operation of its group. An abort of that one holds for all. */
-  readonly carrier?: OperationId | undefined;
+  readonly leader?: OperationId | undefined;
   readonly changes: readonly {
     readonly path: FilePath;
     readonly epoch: number;
@@ -22,19 +22,19 @@ export interface Recorded {
  * What a baton proves about its path, even if a power cut has brought back one of its old names: when it got that name,
  * all operations of epochs below `epoch` were resolved, and `last` was the newest of them that committed.
  */
-export interface Witness {
+export interface BatonWitness {
   readonly epoch: number;
   readonly last: OperationId;
 }
 
 /** What is known beside the records that were read. */
-export interface Evidence {
-  readonly witnesses: ReadonlyMap<FilePath, Witness>;
+export interface CommitEvidence {
+  readonly witnesses: ReadonlyMap<FilePath, BatonWitness>;
   /** Whether the record of `operation` may lie before a checkpoint, in a part that was not read. */
   isUnread(operation: OperationId): boolean;
 }
 
-const NOTHING_MORE: Evidence = { witnesses: new Map(), isUnread: () => false };
+const NOTHING_MORE: CommitEvidence = { witnesses: new Map(), isUnread: () => false };
 
 export interface PathHistory {
   /** The committed operations that were read, oldest first. */
@@ -70,10 +70,10 @@ interface Step {
  * on one of its paths is not built on it: the later writer had resolved all operations before its own. A baton left from any time
  * proves as much as a record of its owner would (docs/internals/recovery.md).
  */
-export function historyOf(
+export function commitHistoryOf(
   records: readonly Recorded[],
   aborted: ReadonlySet<OperationId>,
-  known: Evidence = NOTHING_MORE,
+  known: CommitEvidence = NOTHING_MORE,
 ): CommitHistory {
   const steps = new Map<FilePath, Step[]>();
   for (const { operation, changes } of records) {
@@ -85,7 +85,7 @@ export function historyOf(
   }
   const out = new Set<OperationId>(aborted);
   // A slow replica may write further records of a group after a survivor has aborted those that it saw.
-  for (const { operation, carrier } of records) if (carrier && aborted.has(carrier)) out.add(operation);
+  for (const { operation, leader } of records) if (leader && aborted.has(leader)) out.add(operation);
   for (const [path, list] of steps)
     for (const operation of leftOutOf(list, known.witnesses.get(path))) out.add(operation);
   for (const { operation, isResolved } of records)
@@ -108,7 +108,7 @@ const highest = (list: readonly Step[]): number => list.reduce((most, { epoch })
 const oldest = (list: readonly Step[]): Step => list.reduce((left, right) => (byEpoch(right, left) < 0 ? right : left));
 
 /** The operations on a path that a record of a later epoch is not built on. */
-function leftOutOf(list: Step[], witness: Witness | undefined): OperationId[] {
+function leftOutOf(list: Step[], witness: BatonWitness | undefined): OperationId[] {
   const byOperation = new Map(list.map((step) => [step.operation, step]));
   const all = witness
     ? [...list, { operation: NO_OPERATION, epoch: witness.epoch - WITNESS_BEFORE, base: witness.last }]
@@ -141,7 +141,7 @@ function intersection(
   return new Set([...allowed].filter((operation) => isAbove(operation) || ancestors.has(operation)));
 }
 
-function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: Evidence): OperationId[] {
+function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: CommitEvidence): OperationId[] {
   const chain: OperationId[] = [];
   for (const step of list.toSorted(byEpoch)) {
     if (out.has(step.operation)) continue;

@@ -6,7 +6,7 @@ import { MEMBER_DIRECTORIES, statMember } from "../journal/members.js";
 import { identityOf } from "../protocol/incarnation.js";
 
 /** The pause between two looks at the heartbeats. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
 /** As `membersOf`, for a volume that may have lost its directories. */
 export async function membersLeft(volume: Volume): Promise<IncarnationId[]> {
@@ -25,7 +25,7 @@ export async function livingReplica(volume: Volume, watchMs: number): Promise<st
     if (!identity || !host.isProvenDead(identity)) firstBeats.set(id, (await statMember(volume, id))?.mtimeNs);
   }
   for (const untilMs = performance.now() + watchMs; firstBeats.size > 0 && performance.now() < untilMs; ) {
-    await sleep(LOOK_MS);
+    await sleep(POLL_MS);
     for (const [id, first] of firstBeats) {
       // Opening the file makes a network file system ask its server again.
       const identity = await identityOf(volume, id);

@@ -28,7 +28,7 @@ export class LostBatons {
     private readonly journals: Journals,
     private readonly batons: Batons,
     private readonly incarnation: Incarnation,
-    private readonly onMended: (path: FilePath) => void = () => undefined,
+    private readonly onRepaired: (path: FilePath) => void = () => undefined,
   ) {
     this.resolver = new Resolver(volume, journals);
   }
@@ -37,15 +37,15 @@ export class LostBatons {
   async check(path: FilePath, operation: OperationId): Promise<void> {
     const { packed } = this.journals;
     if (packed.mayHave(operation) && (await packed.find(operation, path).catch(ignoreDamage))) return;
-    if (await this.applies()) await this.mendOne(path);
+    if (await this.applies()) await this.repairOne(path);
   }
 
   /** Reads all records that are not packed. Returns the paths that had lost their batons; `dryRun` only finds them. */
-  async mend({ dryRun = false } = {}): Promise<FilePath[]> {
+  async repair({ dryRun = false } = {}): Promise<FilePath[]> {
     const lost: FilePath[] = [];
     if (!(await this.applies())) return lost;
     await eachOf(await this.journals.unpacked.paths(), PARALLEL, async (path) => {
-      if (await (dryRun ? this.isLost(path) : this.mendOne(path))) lost.push(path);
+      if (await (dryRun ? this.isLost(path) : this.repairOne(path))) lost.push(path);
     });
     return lost.sort();
   }
@@ -64,12 +64,12 @@ export class LostBatons {
     return (await this.newest(path))?.operation === before.operation;
   }
 
-  private async mendOne(path: FilePath): Promise<boolean> {
+  private async repairOne(path: FilePath): Promise<boolean> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       if (!(await this.isLost(path))) return false;
       const claim = async ({ isCold }: Baton) => (isCold ? await this.claimFor(path) : undefined);
       if (!(await this.batons.take(path, () => this.incarnation.nextOperation(), claim))) continue;
-      this.onMended(path);
+      this.onRepaired(path);
       return true;
     }
     throw new Error(`a lost ownership record could not be made in ${ATTEMPTS_MAX} attempts`);
@@ -99,7 +99,7 @@ export class LostBatons {
   }
 
   private async isHot(path: FilePath): Promise<boolean> {
-    const baton = await this.batons.look(path);
+    const baton = await this.batons.probe(path);
     return baton !== undefined && !baton.isCold;
   }
 }

@@ -73,7 +73,7 @@ export class Redoer {
     for (let attempt = 0; attempt < REDO_ATTEMPTS_MAX; attempt++) {
       const seen = await this.see(path);
       if (!seen && this.obstacle) throw this.obstacle;
-      await this.batons.layout.mend?.(hash, seen, () => this.incarnation.nextOperation());
+      await this.batons.layout.repair?.(hash, seen, () => this.incarnation.nextOperation());
       if (!seen) continue;
       if (await this.isFromAfterPowerCut(seen)) return false;
       const operation = known.head;

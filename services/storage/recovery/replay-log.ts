@@ -16,8 +16,8 @@ import { JOURNAL_START, type Mark } from "../journal/position.js";
 import type { Checkpoint } from "../journal/record.js";
 import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
 import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
-import { type CommitHistory, historyOf, type Recorded, type Witness } from "./history.js";
-import { type Wave, waveOf } from "./waves.js";
+import { type BatonWitness, type CommitHistory, commitHistoryOf, type Recorded } from "./history.js";
+import { replayWaveOf, type Wave } from "./waves.js";
 
 /** How much of the journals is read: all that is not packed, or what came after their checkpoints. */
 export type ReadExtent = "all" | "unresolved";
@@ -33,19 +33,19 @@ interface Reading {
 type Change = Recorded["changes"][number] & {
   readonly wave: Wave;
   readonly baseRevision: number;
-  readonly carrier?: OperationId | undefined;
+  readonly leader?: OperationId | undefined;
 };
 
-const essenceOf = (
+const summaryOf = (
   { path, epoch, baseOperation, baseRevision, kind, content }: PathChange,
-  carrier: OperationId | undefined,
+  leader: OperationId | undefined,
 ): Change => ({
-  carrier,
+  leader,
   path,
   epoch,
   baseOperation,
   baseRevision,
-  wave: waveOf({ kind, content }),
+  wave: replayWaveOf({ kind, content }),
 });
 
 /** The change of a path with the highest epoch of those read after the checkpoints. Most often it made the head. */
@@ -77,7 +77,7 @@ export class ReplayLog {
   private readonly steps = new Map<FilePath, Map<OperationId, Change>>();
   private readonly newest = new Map<FilePath, Newest>();
   private readonly aborted = new Set<OperationId>();
-  private readonly witnesses = new Map<FilePath, Witness>();
+  private readonly witnesses = new Map<FilePath, BatonWitness>();
 
   private constructor(
     private readonly journals: Journals,
@@ -118,7 +118,7 @@ export class ReplayLog {
     // A base that was not read lies before a checkpoint, or is lost.
     const isUnread = (operation: OperationId): boolean =>
       !this.records.has(operation) || (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
-    return historyOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
+    return commitHistoryOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
   }
 
   /** Whether the record of `operation` lies behind its checkpoint. */
@@ -165,11 +165,11 @@ export class ReplayLog {
    * Whether a record behind a final checkpoint goes on with a group that began before it. A slow replica wrote it after
    * it was fenced. Its base is aborted, or packed away as such, so it proves nothing.
    */
-  private async isCutOff({ carrier, changes: [change] }: OperationRecord): Promise<boolean> {
-    if (!carrier || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
+  private async isCutOff({ leader, changes: [change] }: OperationRecord): Promise<boolean> {
+    if (!leader || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
       return false;
     const base = await this.journals.find(change.baseOperation, change.path).catch(ignoreDamage);
-    return !base || base.carrier === carrier;
+    return !base || base.leader === leader;
   }
 
   private noteAbort(incarnation: IncarnationId, reading: Reading, operation: OperationId): void {
@@ -177,10 +177,10 @@ export class ReplayLog {
     if (partsOf(operation).incarnation !== incarnation) reading.foreignAborts.add(operation);
   }
 
-  private note({ operation, changes, carrier }: OperationRecord): void {
-    const essence = changes.map((change) => essenceOf(change, carrier));
-    this.records.set(operation, { operation, carrier, changes: essence });
-    for (const change of essence) this.stepsOf(change.path).set(operation, change);
+  private note({ operation, changes, leader }: OperationRecord): void {
+    const summary = changes.map((change) => summaryOf(change, leader));
+    this.records.set(operation, { operation, leader, changes: summary });
+    for (const change of summary) this.stepsOf(change.path).set(operation, change);
     for (const change of changes) {
       const { path, epoch } = change;
       // The records of a group stand in their order.
@@ -241,7 +241,7 @@ export class ReplayLog {
       if (!change) return this.noteLost(path, at, below, lowest);
       if (change.epoch < lowest) return;
       // Only its change of this path is added: if it proves anything on its other paths, it is read for those as well.
-      const step = essenceOf(change, record?.carrier);
+      const step = summaryOf(change, record?.leader);
       const known = this.records.get(at)?.changes ?? [];
       this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
       steps.set(at, step);
@@ -260,10 +260,10 @@ export class ReplayLog {
     const successors = [...steps.values()].filter(({ baseOperation }) => baseOperation === operation);
     // The changes of a group share an epoch, so that of a successor in a group may be the lost one's, too.
     const [next] = successors.sort(byEpoch);
-    const epoch = next?.carrier ? next.epoch : Math.min(above, next?.epoch ?? above) - 1;
+    const epoch = next?.leader ? next.epoch : Math.min(above, next?.epoch ?? above) - 1;
     if (epoch < lowest) return;
     const isEarlier = (step: Change): boolean =>
-      step.epoch < epoch || step.carrier === operation || (next?.carrier !== undefined && byEpoch(step, next) < 0);
+      step.epoch < epoch || step.leader === operation || (next?.leader !== undefined && byEpoch(step, next) < 0);
     const [baseOperation = UNKNOWN_OPERATION, base] =
       [...steps]
         .filter(([earlier, step]) => isEarlier(step) && !this.aborted.has(earlier))
@@ -280,7 +280,7 @@ export class ReplayLog {
  * What a baton proves. The owner of a finished one is resolved, too. An unfinished redo proves nothing: it has raised
  * the epoch, and its `last` is from before the power cut. Nor does a cold path: the power cut may have taken a new baton away.
  */
-function witnessOf(baton: Baton): Witness | undefined {
+function witnessOf(baton: Baton): BatonWitness | undefined {
   const { epoch, owner, last } = baton;
   if (baton.isCold) return undefined;
   if (isFinished(baton)) return { epoch: epoch + 1, last };

@@ -12,7 +12,7 @@ import { type Heads, ignoreDamage, isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { remedyOf } from "../protocol/remedy.js";
 import { blankRecord, UnpublishedError } from "../protocol/unpublished.js";
-import type { Waiting } from "../protocol/waiting.js";
+import type { WaitingOperations } from "../protocol/waiting.js";
 import { Boots } from "./boots.js";
 import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
@@ -21,7 +21,7 @@ import { Leftovers } from "./leftovers.js";
 import { Redoer } from "./redoer.js";
 import { type ReadExtent, ReplayLog } from "./replay-log.js";
 import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
-import { inOrder, type Waves, waveOf } from "./waves.js";
+import { inOrder, replayWaveOf, type Waves } from "./waves.js";
 
 export interface Replayed {
   readonly paths: number;
@@ -36,7 +36,7 @@ export interface Replayed {
 const REFUSALS: ReadonlySet<Meaning | undefined> = new Set<Meaning>(["denied", "encrypted", "elsewhere", "busy"]);
 
 /** A replay, which takes several attempts on a volume that is full. */
-interface Course {
+interface ReplayProgress {
   /** The incarnations from before the restart of the host. */
   readonly before: ReadonlySet<IncarnationId>;
   readonly leftovers: Leftovers;
@@ -59,7 +59,7 @@ interface ReplayParts {
   readonly heads: Heads;
   readonly store: Store;
   readonly incarnation: Incarnation;
-  readonly waiting: Waiting;
+  readonly waiting: WaitingOperations;
 }
 
 /**
@@ -69,7 +69,7 @@ interface ReplayParts {
  */
 export class Replay {
   /** The replay under way, also between two attempts; undefined after it. */
-  private course: Course | undefined;
+  private progress: ReplayProgress | undefined;
   /** The history of the records after the checkpoints. */
   private history: CommitHistory | undefined;
   /** The history of all records, read only when a path is not in `history`. */
@@ -100,18 +100,18 @@ export class Replay {
     try {
       const replayed = (await this.generations.bootState()) === "BEHIND" ? await this.run() : undefined;
       await this.generations.record();
-      this.course = undefined;
+      this.progress = undefined;
       this.redoer.obstacle = undefined;
       return replayed;
     } catch (error) {
-      throw refusalIn(error) ? new UnfinishedReplayError([...(this.course?.open ?? [])], error) : error;
+      throw refusalIn(error) ? new UnfinishedReplayError([...(this.progress?.open ?? [])], error) : error;
     }
   }
 
   /** The obstacle of the first path that the replay has left, and that no change has redone since. */
   async firstObstacle(): Promise<UnpublishedError | undefined> {
     for (const [path, error] of this.obstacles) {
-      const baton = await this.parts.batons.look(path);
+      const baton = await this.parts.batons.probe(path);
       if (baton && isRedo(baton.owner) && !isFinished(baton)) return error;
       this.obstacles.delete(path);
     }
@@ -119,21 +119,22 @@ export class Replay {
   }
 
   private async run(): Promise<Replayed> {
-    this.course ??= await this.begin();
-    const { course } = this;
-    const replayed = await this.goOn(course, this.parallel).catch(ignoreRefused);
+    this.progress ??= await this.begin();
+    const { progress } = this;
+    const replayed = await this.goOn(progress, this.parallel).catch(ignoreRefused);
     if (replayed) return replayed;
-    await course.leftovers.trimJournals((incarnation) => course.log.endOf(incarnation)).catch(ignoreRefused);
+    await progress.leftovers.trimJournals((incarnation) => progress.log.endOf(incarnation)).catch(ignoreRefused);
     // One path after the other: what a redo replaces makes room for the next.
-    return await this.goOn(course, 1);
+    return await this.goOn(progress, 1);
   }
 
-  private async begin(): Promise<Course> {
+  private async begin(): Promise<ReplayProgress> {
     const before = await this.boots.before();
     const log = await this.readLog("unresolved");
     this.history = log.history();
     const { paths, leftOut } = this.history;
-    const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
+    const open = new Set(paths.keys());
+    const kept = new Set<OperationId>();
     // A checkpoint has made the files and batons of such an operation durable, so it goes on waiting.
     for await (const [operation, batons] of this.parts.waiting.all()) {
       if (log.isUnresolved(operation)) continue;
@@ -159,13 +160,13 @@ export class Replay {
   }
 
   /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
-  private async goOn(course: Course, parallel: number): Promise<Replayed> {
-    const { before, log } = course;
+  private async goOn(progress: ReplayProgress, parallel: number): Promise<Replayed> {
+    const { before, log } = progress;
     this.redoer.obstacle = undefined;
     // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
-    await this.prepare(course).catch((error: unknown) => this.meet(error));
-    await this.endClaims(course);
-    await this.redoAll(course, parallel);
+    await this.prepare(progress).catch((error: unknown) => this.meet(error));
+    await this.endClaims(progress);
+    await this.redoAll(progress, parallel);
     if (this.redoer.obstacle) throw this.redoer.obstacle;
     await this.parts.checkpoints.syncNames();
     // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
@@ -175,13 +176,13 @@ export class Replay {
       if (final) await this.parts.checkpoints.write(incarnation, final);
     }
     for (const incarnation of before) await this.closing.close(incarnation);
-    const { history, republished, refused } = course;
+    const { history, republished, refused } = progress;
     const { paths, leftOut } = history;
     return { paths: paths.size, republished, leftOut: leftOut.length, ...(refused.length > 0 && { refused }) };
   }
 
   /** Aborts what is left out before the first redo: that takes a baton, which may be the only proof against it. */
-  private async prepare({ leftovers, notAborted }: Course): Promise<void> {
+  private async prepare({ leftovers, notAborted }: ReplayProgress): Promise<void> {
     await leftovers.remove();
     await this.parts.incarnation.enter();
     for (let [operation] = notAborted; operation; [operation] = notAborted) {
@@ -191,7 +192,7 @@ export class Replay {
   }
 
   /** Large transactions have no records. One that has committed has all that it needs to be published, durably. */
-  private async endClaims({ refused }: Course): Promise<void> {
+  private async endClaims({ refused }: ReplayProgress): Promise<void> {
     const isOver = async (operation: OperationId) => !(await this.boots.isCurrent(partsOf(operation).incarnation));
     try {
       await this.parts.batons.cold.claims?.endAll(isOver);
@@ -202,19 +203,19 @@ export class Replay {
   }
 
   /** Redoes all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
-  private async redoAll(course: Course, parallel: number): Promise<void> {
-    const { log, history, open, refused } = course;
+  private async redoAll(progress: ReplayProgress, parallel: number): Promise<void> {
+    const { log, history, open, refused } = progress;
     const waves: Waves = { gone: [], made: [], files: [], removed: [] };
     for (const path of open) {
       const { head } = history.paths.get(path) as PathHistory;
-      const wave = log.waveOf(path, head) ?? waveOf(await this.leftAt(path, head));
+      const wave = log.waveOf(path, head) ?? replayWaveOf(await this.leftAt(path, head));
       waves[wave].push(path);
     }
     /** Operations with a file that cannot be brought back. */
     const unwritten = new Set<OperationId>();
     const redoOrPutOff = async (path: FilePath): Promise<void> => {
       try {
-        if (await this.redo(path)) course.republished += 1;
+        if (await this.redo(path)) progress.republished += 1;
       } catch (error) {
         // One immutable file must not keep the replica from serving all others.
         if (!REFUSALS.has(meaningOf(codeOf(error) ?? ""))) throw error;
@@ -267,7 +268,7 @@ export class Replay {
 
   /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
-    const baton = await this.parts.batons.look(path);
+    const baton = await this.parts.batons.probe(path);
     const isPacked = baton && baton.last !== NO_OPERATION && this.parts.journals.packed.mayHave(baton.last);
     return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }
@@ -275,7 +276,7 @@ export class Replay {
   /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION, and for a lost record. */
   private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
     return (
-      this.course?.log.leftAt(path, operation) ??
+      this.progress?.log.leftAt(path, operation) ??
       (await this.parts.heads.headAt(path, operation).catch(ignoreDamage))?.change
     );
   }

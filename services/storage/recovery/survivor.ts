@@ -1,6 +1,6 @@
 import { type IncarnationId, isOperationId, isRedo, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { orFromReserve } from "../../volume/spending.js";
+import { orFromReserve } from "../../volume/reserve-use.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
@@ -12,7 +12,7 @@ import { type Incarnation, identityOf } from "../protocol/incarnation.js";
 import { namesIn, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
-import type { Waiting } from "../protocol/waiting.js";
+import type { WaitingOperations } from "../protocol/waiting.js";
 import { Closing } from "./closing.js";
 import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
 
@@ -26,7 +26,7 @@ interface Watched {
 
 const REMOVE_ATTEMPTS_MAX = 100;
 /** How many looks it takes at least to find an incarnation silent for long enough. */
-const LOOKS_MIN = 3;
+const POLLS_MIN = 3;
 
 /**
  * Notices incarnations that died, and ends them: every operation that one left is resolved, then it is closed for ever.
@@ -47,7 +47,7 @@ export class Survivor {
     private readonly batons: Batons,
     private readonly tails: SurvivorTails,
     private readonly resolver: Resolver,
-    private readonly waiting: Waiting,
+    private readonly waiting: WaitingOperations,
     private readonly own: Incarnation,
     private readonly deadMs: number,
     private readonly onError: (incarnation: IncarnationId, error: unknown) => void,
@@ -58,7 +58,7 @@ export class Survivor {
   }
 
   /** Looks once at all other incarnations, and ends the dead ones. Returns those. */
-  async look(): Promise<IncarnationId[]> {
+  async poll(): Promise<IncarnationId[]> {
     const ended: IncarnationId[] = [];
     const heardMs = await this.listen();
     for (const incarnation of await this.others()) {
@@ -88,7 +88,7 @@ export class Survivor {
     if (!(await this.own.reachesVolume())) return undefined;
     this.answeredMs = performance.now();
     // What held up this process between two looks may have held up another one, too: that time counts only in part.
-    return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.deadMs / LOOKS_MIN);
+    return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.deadMs / POLLS_MIN);
   }
 
   /** All other incarnations that have not been closed. */
@@ -187,7 +187,7 @@ export class Survivor {
         journaled.delete(scanned.operation);
         if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.add(scanned.operation);
       } else {
-        journaled.set(scanned.record.operation, scanned.record.carrier ?? scanned.record.operation);
+        journaled.set(scanned.record.operation, scanned.record.leader ?? scanned.record.operation);
         for (const { path } of scanned.record.changes)
           paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
@@ -195,9 +195,9 @@ export class Survivor {
     // A kill may have torn a group, so that its riders have records and its carrier has none.
     const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
-      const riders = decided.get(operation)?.filter((each) => each !== operation);
-      if (riders && (await this.resolver.fence(operation)) === "STOPPED")
-        await this.journals.abort(operation, "its replica died", riders);
+      const followers = decided.get(operation)?.filter((each) => each !== operation);
+      if (followers && (await this.resolver.fence(operation)) === "STOPPED")
+        await this.journals.abort(operation, "its replica died", followers);
     }
     for (const [path, { recorded, isOpen }] of paths) {
       await this.passOn(path, recorded);
@@ -214,7 +214,7 @@ export class Survivor {
   }
 
   private async passOn(path: FilePath, recorded: OperationId): Promise<void> {
-    const baton = await this.batons.look(path, () => recorded);
+    const baton = await this.batons.probe(path, () => recorded);
     if (!baton || isFinished(baton) || isRedo(baton.owner)) return;
     if (partsOf(baton.owner).incarnation !== partsOf(recorded).incarnation) return;
     const last = await this.resolver.lastAfter(baton, path);

@@ -7,7 +7,7 @@ export type Wave = "gone" | "made" | "files" | "removed";
 export type Waves = Readonly<Record<Wave, FilePath[]>>;
 
 /** The wave of a path whose head is `change`, which is undefined for a path without a history. */
-export function waveOf(change: Pick<PathChange, "kind" | "content"> | undefined): Wave {
+export function replayWaveOf(change: Pick<PathChange, "kind" | "content"> | undefined): Wave {
   if (change?.kind === "MAKE_DIRECTORY") return "made";
   if (change?.kind === "REMOVE_DIRECTORY") return "removed";
   return change?.content ? "files" : "gone";

@@ -7,18 +7,18 @@ import { peekAnew } from "../../read/query/tree.js";
 import { type Stat, unless, type Volume } from "../../volume/volume.js";
 import { ANYTHING, arrivalOf, removalOf, specialIn } from "../expansion.js";
 import type { TreeWork } from "./job.js";
-import { isCounted, type Step, targetOf } from "./remainder.js";
+import { isCounted, type TreeJobStep, targetOf } from "./remainder.js";
 
 /** A kill or a drain loses the batch under way, so that must not be hours of copying. A larger file still fits into one. */
 const BYTES_MAX = 1024 ** 3;
 /** Long paths take memory that other transactions of the replica need. */
 const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
-const LOOKS_PARALLEL = 32;
+const STATS_PARALLEL = 32;
 /** The service must be able to put the entries of later batches into a directory. */
 const OWN_BITS = 0o700;
 
 /** The steps that one large transaction carries out. */
-export class Batch {
+export class TreeJobBatch {
   readonly intents: TreeIntent[] = [];
   readonly specials: SpecialFile[] = [];
   /** How many entries it completes. */
@@ -38,21 +38,21 @@ export class Batch {
   static async *split(
     volume: Volume,
     work: TreeWork,
-    steps: AsyncIterable<Step>,
+    steps: AsyncIterable<TreeJobStep>,
     entriesMax: number,
-  ): AsyncGenerator<Batch> {
+  ): AsyncGenerator<TreeJobBatch> {
     // Of a file only the size matters here, so a cached answer will do.
-    const look = ({ kind, path }: Step) =>
+    const probe = ({ kind, path }: TreeJobStep) =>
       kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peekAnew(volume, path);
-    let batch = new Batch(volume, work);
-    for await (const some of batchesOf(steps, LOOKS_PARALLEL)) {
-      const stats = await allOf<(Stat | undefined)[]>(some.map(look));
+    let batch = new TreeJobBatch(volume, work);
+    for await (const some of batchesOf(steps, STATS_PARALLEL)) {
+      const stats = await allOf<(Stat | undefined)[]>(some.map(probe));
       for (const [at, step] of some.entries()) {
         const { entries, entered, sizeBytes, characters } = batch;
         const begun = entries + (work.action === "move" ? entered.size : 0);
         if (begun >= entriesMax || sizeBytes >= BYTES_MAX || characters >= CHARACTERS_MAX) {
           yield batch.leftOpen();
-          batch = new Batch(volume, work);
+          batch = new TreeJobBatch(volume, work);
         }
         await batch.add(step, stats[at]);
       }
@@ -61,7 +61,7 @@ export class Batch {
     yield batch;
   }
 
-  private async add(step: Step, stat: Stat | undefined): Promise<void> {
+  private async add(step: TreeJobStep, stat: Stat | undefined): Promise<void> {
     const { work, entered } = this;
     const { kind, path } = step;
     this.entries += Number(isCounted(work, step));
@@ -83,7 +83,7 @@ export class Batch {
     if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);
   }
 
-  private arrive(step: Step, mode: number | undefined): void {
+  private arrive(step: TreeJobStep, mode: number | undefined): void {
     const { work } = this;
     if (work.action === "delete") return;
     this.push(

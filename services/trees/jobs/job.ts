@@ -41,10 +41,10 @@ export interface TreeJobEntry {
 
 export type TreeJobView = jobs.JobView<TreeJobRequest, TreeJobEntry>;
 
-export const treesOf = ({ path, target }: TreeWork): FilePath[] => (target ? [path, target] : [path]);
+export const treesOfJob = ({ path, target }: TreeWork): FilePath[] => (target ? [path, target] : [path]);
 
 /** What the caller must be allowed to do with whole trees. */
-export function rightsOf({ action, path, target, merge }: TreeWork): [JobAction, FilePath][] {
+export function neededRightsOf({ action, path, target, merge }: TreeWork): [JobAction, FilePath][] {
   const copy: [JobAction, FilePath][] = target
     ? [
         ["read", path],

@@ -15,7 +15,7 @@ import type { TreeWork } from "./job.js";
  *     enter   a directory is made at the target
  *     leave   all entries of a directory are done
  */
-export interface Step extends WalkedEntry {
+export interface TreeJobStep extends WalkedEntry {
   readonly kind: "file" | "copied" | "special" | "enter" | "leave";
 }
 
@@ -28,7 +28,7 @@ export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): F
   `${target}${source.slice(path.length)}` as FilePath;
 
 /** Each entry counts once: a directory when it is removed, or else when it is made. */
-export const isCounted = ({ action }: TreeWork, { kind }: Step): boolean =>
+export const isCounted = ({ action }: TreeWork, { kind }: TreeJobStep): boolean =>
   kind !== "special" && kind !== (action === "copy" ? "leave" : "enter");
 
 /** Throws unless the source is there and, without `mayMerge`, the target is free. */
@@ -42,7 +42,7 @@ export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge
 }
 
 /** Yields the steps depth first. */
-export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<Step> {
+export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<TreeJobStep> {
   const list = async ({ path, there }: Visit): Promise<Visit[]> => {
     const taken = new Map<string, EntryType>();
     await forEachInSlices(there ? await volume.listLive(targetOf(work, path)) : [], ({ name, type }) =>

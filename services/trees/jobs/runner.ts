@@ -11,10 +11,17 @@ import { type StoredWarnings, Warnings } from "../../model/warnings.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { assertPublished } from "../../write/pipeline/published.js";
 import { skipped } from "../expansion.js";
-import { Batch } from "./batch.js";
+import { TreeJobBatch } from "./batch.js";
 import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
-import { JOB_LABEL, rightsOf, type TreeJobEntry, type TreeJobRequest, type TreeJobView, treesOf } from "./job.js";
+import {
+  JOB_LABEL,
+  neededRightsOf,
+  type TreeJobEntry,
+  type TreeJobRequest,
+  type TreeJobView,
+  treesOfJob,
+} from "./job.js";
 import { isCounted, remainderOf } from "./remainder.js";
 
 /** How long a job waits for a lock, the volume or Redis. One that has changed something should not be left half done. */
@@ -54,12 +61,12 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   protected async attempt() {
     const { recorder, job, dependencies } = this;
     this.stop.throwIfAborted();
-    const changed = treesOf(job.request);
+    const changed = treesOfJob(job.request);
     const read = changed.splice(0, job.request.action === "copy" ? 1 : 0);
     using lease = await jobLease(dependencies, job, changed, this.stop, read);
     if (recorder.progress.counting) await this.count();
     const { volume, limits } = dependencies;
-    for await (const batch of Batch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
+    for await (const batch of TreeJobBatch.split(volume, job.request, this.remainder(), limits.treeBatchEntriesMax)) {
       const { intents, specials, entries, isLast } = batch;
       if (intents.length === 0) continue;
       await this.checkWanted();
@@ -80,7 +87,7 @@ export class TreeJobRunner extends Runner<TreeJobRequest, TreeJobEntry> {
   }
 
   protected override needs() {
-    return rightsOf(this.job.request);
+    return neededRightsOf(this.job.request);
   }
 
   protected summary(state: JobState): Summary<TreeJobEntry> {

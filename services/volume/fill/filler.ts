@@ -3,12 +3,12 @@ import { constants } from "node:fs";
 import { availableParallelism } from "node:os";
 import type { ChunkList } from "../../model/chunk-list.js";
 import { Threads } from "../../model/threads.js";
-import { failed, PosixHandle } from "../handle.js";
+import { durabilityFailure, PosixHandle } from "../handle.js";
 import type { VolumeKind } from "../kind.js";
 import { O_PATH } from "../native.js";
 import { pool } from "../pool.js";
-import { pulse } from "../pulse.js";
-import { isSpending } from "../spending.js";
+import { mayUseReserve } from "../reserve-use.js";
+import { stallDetector } from "../stall-detector.js";
 import { unpackStat } from "../stat.js";
 import { type ThreadVolume, threadVolumes } from "../thread.js";
 import type { Handle, Stat, Volume } from "../volume.js";
@@ -18,9 +18,9 @@ import type {
   Filled,
   FillJob,
   FillStep,
-  LookStep,
-  PackedLook,
   PackedMade,
+  PackedProbe,
+  ProbeStep,
   Removal,
   Removed,
   StageStep,
@@ -46,7 +46,7 @@ function send<Result>(threads: Threads, job: FillJob): Promise<Result> {
   const buffers = steps.flatMap((step) => (step.is === "file" ? step.bytes.map(({ buffer }) => buffer) : []));
   const result = threads.run<Result>(job, [...new Set(buffers)] as ArrayBuffer[]);
   // A read-back takes as long as its file is large, which must not look like a volume that hangs.
-  return job.to === "read back" ? result : pulse.watch(result);
+  return job.to === "read back" ? result : stallDetector.watch(result);
 }
 
 /**
@@ -90,7 +90,7 @@ export interface Made {
   readonly chunkList?: ChunkList | undefined;
 }
 
-export interface Look {
+export interface LiveProbe {
   /** Undefined when nothing is there. */
   readonly stat: Stat | undefined;
   /** Whether `Volume.dryRun` has found nothing. */
@@ -123,7 +123,7 @@ export class VolumeFiller {
 
   /** Undefined for a network volume, where the single calls wait side by side, and for a simulated or wrapped one. */
   static of(volume: Volume): VolumeFiller | undefined {
-    const local = isSpending() ? undefined : threadVolumes.get(volume);
+    const local = mayUseReserve() ? undefined : threadVolumes.get(volume);
     return local && new VolumeFiller(local);
   }
 
@@ -133,8 +133,8 @@ export class VolumeFiller {
     if (local) fallbacks.set(local, new Fallbacks(warn));
   }
 
-  async look(steps: readonly LookStep[]): Promise<(Look | undefined)[]> {
-    return (await this.run<PackedLook>({ to: "look", ...this.directories, steps })).map(
+  async probe(steps: readonly ProbeStep[]): Promise<(LiveProbe | undefined)[]> {
+    return (await this.run<PackedProbe>({ to: "look", ...this.directories, steps })).map(
       (each) => each && { stat: each[0] && unpackStat(each[0]), isChangeable: each[1], sha256: digestOf(each[2]) },
     );
   }
@@ -176,7 +176,7 @@ export class VolumeFiller {
     const answered = await send<Answered<Answer>>(shared, job).catch(
       (error: unknown): Answered<Answer> => ({ answers: [], cause: String(error) }),
     );
-    if (answered.lost) throw failed(this.volume.onDurabilityError, answered.lost);
+    if (answered.lost) throw durabilityFailure(this.volume.onDurabilityError, answered.lost);
     fallbacks.get(this.volume)?.note(job, answered);
     return answered.answers;
   }

@@ -82,8 +82,8 @@ export interface Filled {
  * With `direction` the look includes `Volume.dryRun`. A file of `sizeBytes` is read for its digest, unless it has the
  * change time `ctimeNs`, extended attributes or an ACL.
  */
-export type LookStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
-export type PackedLook = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
+export type ProbeStep = readonly [path: FilePath, direction: Direction | undefined, sizeBytes: number, ctimeNs: bigint];
+export type PackedProbe = readonly [stat: PackedStat | undefined, isChangeable: boolean, sha256: string | undefined];
 
 /** Renames a live entry to the name `through` below `.safefile/`, and removes it there. */
 export interface Removal {
@@ -111,6 +111,6 @@ export type FillJob =
   | { readonly to: "read back"; readonly steps: readonly [ReadBackStep] }
   | ({ readonly root: number; readonly control: number } & (
       | { readonly to: "stage"; readonly steps: readonly StageStep[] }
-      | { readonly to: "look"; readonly steps: readonly LookStep[] }
+      | { readonly to: "look"; readonly steps: readonly ProbeStep[] }
       | { readonly to: "remove"; readonly steps: readonly Removal[] }
     ));

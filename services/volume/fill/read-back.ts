@@ -10,7 +10,12 @@ import type { Answered, PackedMade, ReadBackStep } from "./job.js";
 const window = Buffer.allocUnsafeSlow(1024 * 1024);
 
 /** The other jobs of the thread get a turn after each window. */
-export async function readBack({ fd, sizeBytes, listsChunks, cancelled }: ReadBackStep): Promise<Answered<PackedMade>> {
+export async function readBackFile({
+  fd,
+  sizeBytes,
+  listsChunks,
+  cancelled,
+}: ReadBackStep): Promise<Answered<PackedMade>> {
   const digest = createHash("sha256");
   const lister = listsChunks ? new ChunkLister(sizeBytes) : undefined;
   for (let position = 0; Atomics.load(cancelled, 0) === 0; await nextTurn()) {

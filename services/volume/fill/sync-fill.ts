@@ -19,7 +19,7 @@ import { earlyWritesOf, lateWritesOf, modeAfter, NOT_ALLOWED, type XattrWrite } 
 import { ACCESS_ACL_XATTR, DEFAULT_ACL_XATTR, tryXattrsOfSync } from "../xattrs.js";
 import { call, tryCall } from "./at-calls.js";
 import type { Answered, Filled, FillJob, FillStep, PackedMade, StageStep } from "./job.js";
-import { readBack } from "./read-back.js";
+import { readBackFile } from "./read-back.js";
 import { SyncLiveTree, statIn } from "./sync-live.js";
 
 const FICLONE = 0x40049409;
@@ -43,10 +43,10 @@ const UNSAFE = new RegExp(`(^|/)\\.{0,2}(/|$)|^\\${CONTROL}(/|$)|\\0`);
 
 export function carryOut(job: FillJob): unknown {
   if (job.to === "fill") return new SyncFill(job.root).run(job.steps);
-  if (job.to === "read back") return readBack(job.steps[0]);
+  if (job.to === "read back") return readBackFile(job.steps[0]);
   using live = new SyncLiveTree(job.root, job.control);
   if (job.to === "stage") return new SyncFill(job.control).stageAll(job.steps, live);
-  if (job.to === "look") return answersTo(job.steps, (step) => live.look(step));
+  if (job.to === "look") return answersTo(job.steps, (step) => live.probe(step));
   return answersTo(job.steps, (step) => live.remove(step));
 }
 
@@ -104,7 +104,7 @@ class SyncFill {
 
   /** Unlike a rebuild it replaces nothing: where names differ only in case, that could be another file of the transaction. */
   private stage(step: StageStep, live: SyncLiveTree): PackedMade {
-    const [at, name] = this.placeOf(step);
+    const [at, name] = this.locationOf(step);
     if (step.is === "hard link") call("linkat", live.parentOf(step.of).fd, baseNameOf(step.of), at, name, 0);
     const fd = step.is === "hard link" ? undefined : call("openat", at, name, CREATE, firstModeOf(step.attributes));
     try {
@@ -131,13 +131,13 @@ class SyncFill {
     return [packStat(stat), hash("sha256", bytes, "binary"), isRead ? new Uint8Array(bytes) : undefined, lister?.end()];
   }
 
-  private placeOf({ path }: FillStep): [at: number, name: string] {
+  private locationOf({ path }: FillStep): [at: number, name: string] {
     const slash = path.lastIndexOf("/");
     return [slash < 0 ? this.root : this.hold(path.slice(0, slash)), path.slice(slash + 1)];
   }
 
   private take(step: FillStep): void {
-    const [at, name] = this.placeOf(step);
+    const [at, name] = this.locationOf(step);
     if (step.is === "file") this.file(at, name, step);
     else if (step.is === "link") this.link(at, name, step);
     else if (step.is === "hard link") this.hardLink(at, name, step);

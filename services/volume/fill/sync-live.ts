@@ -1,8 +1,8 @@
 /** The synchronous calls of a `Filler` on the live paths of a volume that is served. None follows a link or crosses a mount (I12). */
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
-import { isChangeableSync, kindredOf } from "../dry-run.js";
-import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toStatus } from "../native.js";
+import { isChangeableSync, verdictKeyOf } from "../dry-run.js";
+import { hasXattrsSync, openBeneathSync, openFileSync, STATX_BYTES, statxSync, toExtendedStat } from "../native.js";
 import { projectSync } from "../rename-boundary.js";
 import { isUnchanged } from "../scan/scanner.js";
 import { packInspected, packStat } from "../stat.js";
@@ -10,7 +10,7 @@ import { isComplete, statAt } from "../survey.js";
 import { inspectSync, releaseSync, statOfSync } from "../sync-calls.js";
 import type { Direction, Stat } from "../volume.js";
 import { call, tryCall } from "./at-calls.js";
-import type { LookStep, PackedLook, Removal, Removed } from "./job.js";
+import type { PackedProbe, ProbeStep, Removal, Removed } from "./job.js";
 
 const AT_REMOVEDIR = 0x200;
 
@@ -27,7 +27,7 @@ export function statIn(directory: number, name: string): Stat | undefined {
 
 /** The live tree for one job. Its paths are sorted, so it opens and examines each of their directories about once. */
 export class SyncLiveTree implements Disposable {
-  /** `verdicts` has those of `dryRun`, by `kindredOf`. */
+  /** `verdicts` has those of `dryRun`, by `verdictKeyOf`. */
   private held: { readonly path: string; readonly fd: number; readonly verdicts: Map<string, boolean> } | undefined;
   private hasProject: boolean | undefined;
 
@@ -64,30 +64,31 @@ export class SyncLiveTree implements Disposable {
     }
   }
 
-  look([path, direction, sizeBytes, ctimeNs]: LookStep): PackedLook {
+  probe([path, direction, sizeBytes, ctimeNs]: ProbeStep): PackedProbe {
     const stat = statIn(this.parentOf(path).fd, baseNameOf(path));
     const isChangeable = direction !== undefined && this.isChangeable(path, direction, stat);
     const isInDoubt = stat?.type === "file" && stat.sizeBytes === sizeBytes && stat.ctimeNs !== ctimeNs;
     const read = (fd: number) => (hasXattrsSync(fd) ? undefined : inspectSync(fd, sizeBytes));
     const inspected = isInDoubt ? this.withFile(path, read) : undefined;
-    const isSteady = stat && inspected && isUnchanged(stat, inspected.stat);
-    return [stat && packStat(stat), isChangeable, isSteady ? packInspected(inspected)[1] : undefined];
+    const isConsistent = stat && inspected && isUnchanged(stat, inspected.stat);
+    return [stat && packStat(stat), isChangeable, isConsistent ? packInspected(inspected)[1] : undefined];
   }
 
   /** Comes right after `statIn`. */
   private isChangeable(path: FilePath, direction: Direction, stat: Stat | undefined): boolean {
     const { control } = this;
     const { fd: directory, verdicts } = this.parentOf(path);
-    const kindred = kindredOf(direction, stat && toStatus(statx));
+    const verdictKey = verdictKeyOf(direction, stat && toExtendedStat(statx));
     this.hasProject ??= projectSync(`/proc/self/fd/${control}/.`).isInherited;
-    const verdict = verdicts.get(kindred) ?? isChangeableSync({ path, direction, directory, control });
+    const verdict = verdicts.get(verdictKey) ?? isChangeableSync({ path, direction, directory, control });
     // Each file may belong to a project of its own.
-    if (!this.hasProject) verdicts.set(kindred, verdict);
+    if (!this.hasProject) verdicts.set(verdictKey, verdict);
     return verdict;
   }
 
   remove({ path, through, was }: Removal): Removed | undefined {
-    const [{ fd }, name] = [this.parentOf(path), baseNameOf(path)];
+    const { fd } = this.parentOf(path);
+    const name = baseNameOf(path);
     const stat = statIn(fd, name);
     if (!stat) return "gone";
     const isAsItWas =

@@ -4,20 +4,20 @@ import type { FilePath } from "../../model/path.js";
 import { Semaphore } from "../../model/serial.js";
 import { threadVolumes } from "../thread.js";
 import type { Stat, Volume } from "../volume.js";
+import { inTheWay, readConsistently } from "./consistent-read.js";
 import {
-  isWanted,
   joinNames,
-  type Listed,
-  type Looked,
+  type ListedDirectory,
   type Missing,
-  type Obstacle,
+  needsRead,
+  type ProbeRequest,
+  type ProbeResult,
   type Scanner,
+  type ScanObstacle,
   STATS_MAX,
-  textOf,
+  textOfSpelling,
   unreadable,
-  type Wanted,
 } from "./scanner.js";
-import { inTheWay, readSteadily } from "./steady-read.js";
 import { ThreadScanner } from "./thread-scanner.js";
 
 /** The entries of all jobs for which a scanner waits at once. Each has one call under way; writers get the rest of the pool. */
@@ -30,14 +30,14 @@ export function scannerOf(volume: Volume): Scanner {
 
 /** Scans by the single calls of a volume, which know how to get past the caches of a network file system. */
 export class CallScanner implements Scanner {
-  private readonly places = new Semaphore(PARALLEL);
+  private readonly slots = new Semaphore(PARALLEL);
 
   constructor(private readonly volume: Volume) {}
 
-  async list(directory: string): Promise<Listed | Missing | Obstacle> {
+  async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
     const { volume } = this;
     try {
-      const entries = await this.places.run(() => volume.listLive(directory as FilePath));
+      const entries = await this.slots.run(() => volume.listLive(directory as FilePath));
       const keys = await setInSlices(entries, ({ name }) => [Buffer.from(name).toString("latin1")]);
       const names = await sortedInSlices([...keys], byText);
       const stats = await this.stats(directory, names.slice(0, STATS_MAX));
@@ -48,35 +48,37 @@ export class CallScanner implements Scanner {
   }
 
   async stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]> {
-    const { volume, places } = this;
-    const [first, ...others] = names.map((name) => `${directory && `${directory}/`}${textOf(name)}` as FilePath);
-    await using live = first ? await places.run(() => volume.locate(first)).catch(() => undefined) : undefined;
+    const { volume, slots } = this;
+    const [first, ...others] = names.map(
+      (name) => `${directory && `${directory}/`}${textOfSpelling(name)}` as FilePath,
+    );
+    await using live = first ? await slots.run(() => volume.locate(first)).catch(() => undefined) : undefined;
     if (!live) return names.map(() => undefined);
     // Unlike `peek`, `stat` asks the server of an NFS volume.
-    const stats = [await places.run(() => volume.stat(live)).catch(() => undefined)];
+    const stats = [await slots.run(() => volume.stat(live)).catch(() => undefined)];
     await eachOf(others, PARALLEL, async (path, at) => {
-      stats[at + 1] = await places.run(() => volume.stat(live.beside(path), true)).catch(() => undefined);
+      stats[at + 1] = await slots.run(() => volume.stat(live.beside(path), true)).catch(() => undefined);
     });
     return stats;
   }
 
-  async look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]> {
-    const looked: Looked[] = [];
+  async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {
+    const probed: ProbeResult[] = [];
     await eachOf(wanted, PARALLEL, async (each, at) => {
-      looked[at] = await this.places.run(() => this.lookAt(each, settledNs));
+      probed[at] = await this.slots.run(() => this.probeOne(each, settledNs));
     });
-    return looked;
+    return probed;
   }
 
-  private async lookAt(wanted: Wanted, settledNs: bigint): Promise<Looked> {
+  private async probeOne(wanted: ProbeRequest, settledNs: bigint): Promise<ProbeResult> {
     let bytes: Buffer | undefined;
     const reads = (sizeBytes: number): boolean => {
-      const isRead = isWanted(wanted, sizeBytes);
+      const isRead = needsRead(wanted, sizeBytes);
       bytes = isRead && sizeBytes <= wanted.bytesMax ? Buffer.allocUnsafeSlow(sizeBytes) : undefined;
       return isRead;
     };
     const sink = (chunk: Uint8Array, position: number): void => bytes?.set(chunk, position);
-    const found = await readSteadily(this.volume, wanted.path, {
+    const found = await readConsistently(this.volume, wanted.path, {
       reads,
       sink,
       settledNs,

@@ -1,6 +1,6 @@
 import type { FilePath } from "../../model/path.js";
 import { codeOf, NotPlainError, type Volume } from "../volume.js";
-import { openLive } from "./steady-read.js";
+import { openLive } from "./consistent-read.js";
 
 /** Returns fewer bytes where the file ends. */
 export type ReadRange = (position: number, sizeBytes: number) => Promise<Buffer>;

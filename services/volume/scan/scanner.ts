@@ -22,21 +22,21 @@ export interface Missing {
 }
 
 /** Something may be there, and cannot be read. */
-export interface Obstacle {
+export interface ScanObstacle {
   readonly is: "mount" | "special" | "changing" | "sparse" | "unreadable";
   /** The errno, for "unreadable". */
   readonly code?: string | undefined;
 }
 
 /** Throws an error that has no errno. */
-export function unreadable(error: unknown): Obstacle {
+export function unreadable(error: unknown): ScanObstacle {
   const code = codeOf(error);
   if (code === undefined) throw error;
   return { is: "unreadable", code };
 }
 
 /** A state that an entry has had: all of it belongs to one instant. A file that grows ends at the size in `stat`. */
-export interface Entry {
+export interface ScannedEntry {
   readonly is: "entry";
   readonly stat: Stat;
   readonly extended: LiveAttributes;
@@ -46,13 +46,13 @@ export interface Entry {
   readonly sha256?: Uint8Array | undefined;
   /** The content of a file, if that was asked for, or the target of a link. */
   readonly bytes?: Uint8Array | undefined;
-  /** The exception, which only `Reading.takesUnsteady` allows: the file changed while it was read. */
+  /** The exception, which only `ConsistentReadOptions.allowsFuzzyRead` allows: the file changed while it was read. */
   readonly isUnsteady?: true | undefined;
 }
 
-export type Looked = Missing | Obstacle | Entry;
+export type ProbeResult = Missing | ScanObstacle | ScannedEntry;
 
-export interface Listed {
+export interface ListedDirectory {
   readonly is: "directory";
   /** The spellings, sorted, with one character for each of their bytes, and a slash behind each. One string costs least memory and time. */
   readonly names: string;
@@ -60,7 +60,7 @@ export interface Listed {
   readonly stats: readonly (Stat | undefined)[];
 }
 
-export interface Wanted {
+export interface ProbeRequest {
   readonly path: FilePath;
   /** A file up to this size is read. -1 for none. */
   readonly bytesMax: number;
@@ -72,22 +72,22 @@ export interface Wanted {
   readonly hasHistory: boolean;
 }
 
-/** The largest file that `look` reads. `readSteadily` takes any size. */
-export const LOOK_BYTES_MAX = 16 * 1024 * 1024;
+/** The largest file that `probe` reads. `readConsistently` takes any size. */
+export const PROBE_BYTES_MAX = 16 * 1024 * 1024;
 
-export const isWanted = ({ bytesMax, digestAt }: Wanted, sizeBytes: number): boolean =>
-  sizeBytes <= LOOK_BYTES_MAX && (sizeBytes <= bytesMax || sizeBytes === digestAt);
+export const needsRead = ({ bytesMax, digestAt }: ProbeRequest, sizeBytes: number): boolean =>
+  sizeBytes <= PROBE_BYTES_MAX && (sizeBytes <= bytesMax || sizeBytes === digestAt);
 
 export interface Scanner {
   /** The entries of a directory; "" is the root. */
-  list(directory: string): Promise<Listed | Missing | Obstacle>;
-  /** The attributes of names in a directory. Undefined for a mount, and after any failure: `look` has the reason. */
+  list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle>;
+  /** The attributes of names in a directory. Undefined for a mount, and after any failure: `probe` has the reason. */
   stats(directory: string, names: readonly string[]): Promise<(Stat | undefined)[]>;
   /**
    * Looks at sorted paths. A file that has changed at `settledNs` or later may change again without a new change time,
    * so it is read twice.
    */
-  look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]>;
+  probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]>;
 }
 
 export const isUnchanged = (before: Stat, after: Stat | undefined): boolean =>
@@ -108,7 +108,7 @@ export const keyOfName = (name: string): string =>
   /^[ -~]*$/.test(name) ? name : Buffer.from(spelled(Buffer.from(name, "latin1"))).toString("latin1");
 
 /** The text of a spelling that has one character for each byte. */
-export const textOf = (name: string): string =>
+export const textOfSpelling = (name: string): string =>
   Buffer.byteLength(name) === name.length ? name : Buffer.from(name, "latin1").toString();
 
 export const joinNames = (names: readonly string[]): string => (names.length > 0 ? `${names.join("/")}/` : "");

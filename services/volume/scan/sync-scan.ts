@@ -4,32 +4,32 @@ import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
 import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
 import { baseNameOf, type FilePath, hasSnapshotsName, parentOf } from "../../model/path.js";
-import { trueMode } from "../lifted-mode.js";
 import { OPEN_DIRECTORY } from "../live-directories.js";
 import { hasXattrsSync, lastError, openBeneathSync, STATX_BYTES, statxSync } from "../native.js";
 import { onDisk } from "../on-disk.js";
+import { trueMode } from "../overridden-mode.js";
 import { toRights } from "../rights.js";
 import { statAt } from "../survey.js";
 import { readAtSync, releaseSync } from "../sync-calls.js";
 import { codeOf, type Stat } from "../volume.js";
 import { NONE_FOUND, xattrsOfSync } from "../xattrs.js";
 import {
-  type Entry,
   hasGrown,
   isOwnName,
   isUnchanged,
   isUnchangedOrGrown,
-  isWanted,
   joinNames,
   keyOfName,
-  type Looked,
   type Missing,
-  type Obstacle,
+  needsRead,
+  type ProbeRequest,
+  type ProbeResult,
   READS_MAX,
+  type ScannedEntry,
+  type ScanObstacle,
   STATS_MAX,
-  textOf,
+  textOfSpelling,
   unreadable,
-  type Wanted,
 } from "./scanner.js";
 import { awaitWritesSync, namesSync, openUntouchedSync } from "./untouched.js";
 
@@ -48,7 +48,7 @@ function statSync(fd: number, name: string): Stat | undefined {
 const missingIn = (directory: number): Missing => ({ is: "missing", sinceNs: statSync(directory, "")?.ctimeNs ?? 0n });
 
 /** Where the one call fails, it goes name by name to learn what is in the way. */
-function openDirectory(root: number, path: string): number | Missing | Obstacle {
+function openDirectory(root: number, path: string): number | Missing | ScanObstacle {
   const fd = openBeneathSync(root, path || ".");
   if (fd !== undefined) return fd;
   let parent: ReturnType<typeof openDirectory> | undefined;
@@ -75,11 +75,12 @@ function statsIn(directory: number | undefined, names: readonly string[]): Uint8
   const stats = new Uint8Array(names.length * STATX_BYTES);
   if (directory !== undefined)
     for (const [at, name] of names.entries())
-      if (statxSync(directory, textOf(name), scratch) === "found" && !isMount()) stats.set(scratch, at * STATX_BYTES);
+      if (statxSync(directory, textOfSpelling(name), scratch) === "found" && !isMount())
+        stats.set(scratch, at * STATX_BYTES);
   return stats;
 }
 
-export function list(root: number, path: string) {
+export function listDirectory(root: number, path: string) {
   const directory = openDirectory(root, path);
   if (typeof directory !== "number") return directory;
   try {
@@ -124,25 +125,30 @@ export class Arena {
   }
 }
 
-export function look(root: number, wanted: readonly Wanted[], settledNs: bigint, arena: Arena): Looked[] {
-  const looked: Looked[] = [];
+export function probeEntries(
+  root: number,
+  wanted: readonly ProbeRequest[],
+  settledNs: bigint,
+  arena: Arena,
+): ProbeResult[] {
+  const probed: ProbeResult[] = [];
   for (let at = 0; at < wanted.length; ) {
     const parent = parentOf(wanted[at]!.path);
     const directory = openDirectory(root, parent);
     try {
       for (; at < wanted.length && parentOf(wanted[at]!.path) === parent; at++)
-        looked.push(typeof directory === "number" ? lookAt(directory, wanted[at]!, settledNs, arena) : directory);
+        probed.push(typeof directory === "number" ? probeOne(directory, wanted[at]!, settledNs, arena) : directory);
     } finally {
       if (typeof directory === "number") releaseSync(directory);
     }
   }
-  return looked;
+  return probed;
 }
 
 /** Errors of a name that another program has removed or replaced between two calls. */
 const REPLACED = ["ENOENT", "ELOOP", "ENOTDIR", "ENXIO", "EINVAL", "ENODATA"];
 
-function lookAt(directory: number, wanted: Wanted, settledNs: bigint, arena: Arena): Looked {
+function probeOne(directory: number, wanted: ProbeRequest, settledNs: bigint, arena: Arena): ProbeResult {
   const name = baseNameOf(wanted.path);
   for (let read = 0; read < READS_MAX; read++)
     try {
@@ -163,7 +169,7 @@ function lookAt(directory: number, wanted: Wanted, settledNs: bigint, arena: Are
 const isSnapshots = (directory: number, name: string, { type, device }: Stat): boolean =>
   type === "directory" && hasSnapshotsName(name) && device !== statSync(directory, "")?.device;
 
-function readLink(directory: number, name: string, stat: Stat): Entry | undefined {
+function readLink(directory: number, name: string, stat: Stat): ScannedEntry | undefined {
   const path = `/proc/self/fd/${directory}/${name}`;
   const bytes = new Uint8Array(fs.readlinkSync(onDisk(path), "buffer"));
   const { extended } = xattrsOfSync(path);
@@ -172,7 +178,13 @@ function readLink(directory: number, name: string, stat: Stat): Entry | undefine
 }
 
 /** Reads a file or a directory. Undefined if it has changed since `stat`. */
-function readOpen(directory: number, wanted: Wanted, stat: Stat, settledNs: bigint, arena: Arena): Entry | undefined {
+function readOpen(
+  directory: number,
+  wanted: ProbeRequest,
+  stat: Stat,
+  settledNs: bigint,
+  arena: Arena,
+): ScannedEntry | undefined {
   const fd = openUntouchedSync(directory, baseNameOf(wanted.path));
   try {
     const found = hasXattrsSync(fd) ? xattrsOfSync(fd) : NONE_FOUND;
@@ -184,8 +196,8 @@ function readOpen(directory: number, wanted: Wanted, stat: Stat, settledNs: bigi
         statSync(fd, "")?.inode === stat.inode && now.isDirectory() && (trueMode(now.mode) & 0o777) === stat.mode;
       return isSame ? { is: "entry", stat, extended: NO_ATTRIBUTES, rights } : undefined;
     }
-    const entry: Entry = { is: "entry", stat, extended: found.extended };
-    if (!isWanted(wanted, stat.sizeBytes)) return entry;
+    const entry: ScannedEntry = { is: "entry", stat, extended: found.extended };
+    if (!needsRead(wanted, stat.sizeBytes)) return entry;
     const isKept = stat.sizeBytes <= wanted.bytesMax;
     const into = isKept ? arena.take(stat.sizeBytes) : undefined;
     const digest = digestOf(fd, stat.sizeBytes, into);

@@ -4,8 +4,8 @@ import { isLeased, LEASE_BREAK } from "../kernel-lease.js";
 import { STATX_BYTES } from "../native.js";
 import { statAt } from "../survey.js";
 import type { Stat } from "../volume.js";
-import type { Listed, Looked, Missing, Obstacle, Scanner, Wanted } from "./scanner.js";
-import type { list } from "./sync-scan.js";
+import type { ListedDirectory, Missing, ProbeRequest, ProbeResult, Scanner, ScanObstacle } from "./scanner.js";
+import type { listDirectory } from "./sync-scan.js";
 import type { ScanJob } from "./worker.js";
 
 /** One reads files while the other lists directories, or waits for the disk. */
@@ -35,8 +35,8 @@ function unpacked(stats: Uint8Array): (Stat | undefined)[] {
 export class ThreadScanner implements Scanner {
   constructor(private readonly root: number) {}
 
-  async list(directory: string): Promise<Listed | Missing | Obstacle> {
-    const listed = await run<ReturnType<typeof list>>({ to: "list", root: this.root, directory });
+  async list(directory: string): Promise<ListedDirectory | Missing | ScanObstacle> {
+    const listed = await run<ReturnType<typeof listDirectory>>({ to: "list", root: this.root, directory });
     return listed.is === "directory" ? { ...listed, stats: unpacked(listed.stats) } : listed;
   }
 
@@ -44,19 +44,19 @@ export class ThreadScanner implements Scanner {
     return unpacked(await run({ to: "stats", root: this.root, directory, names }));
   }
 
-  async look(wanted: readonly Wanted[], settledNs: bigint): Promise<Looked[]> {
-    const looked: Looked[] = [];
+  async probe(wanted: readonly ProbeRequest[], settledNs: bigint): Promise<ProbeResult[]> {
+    const probed: ProbeResult[] = [];
     let pending = [...wanted.keys()];
     // The wait for leases is here, so that the threads go on with other jobs, and all holders are asked at once.
     await until(LEASE_BREAK, async () => {
       const some = pending.map((at) => wanted[at]!);
-      const found = await run<Looked[]>({ to: "look", root: this.root, wanted: some, settledNs });
-      for (const [at, each] of found.entries()) looked[pending[at]!] = each;
-      pending = pending.filter((at) => isUnderLease(looked[at]!));
+      const found = await run<ProbeResult[]>({ to: "look", root: this.root, wanted: some, settledNs });
+      for (const [at, each] of found.entries()) probed[pending[at]!] = each;
+      pending = pending.filter((at) => isUnderLease(probed[at]!));
       return pending.length === 0;
     });
-    return looked;
+    return probed;
   }
 }
 
-const isUnderLease = (looked: Looked): boolean => looked.is === "unreadable" && isLeased(looked.code);
+const isUnderLease = (probed: ProbeResult): boolean => probed.is === "unreadable" && isLeased(probed.code);

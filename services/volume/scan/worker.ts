@@ -1,12 +1,17 @@
 /** A thread of `ThreadScanner`. Tinypool calls the default export for each job. */
 import { Tinypool } from "tinypool";
-import type { Wanted } from "./scanner.js";
-import { Arena, list, look, stats } from "./sync-scan.js";
+import type { ProbeRequest } from "./scanner.js";
+import { Arena, listDirectory, probeEntries, stats } from "./sync-scan.js";
 
 export type ScanJob =
   | { readonly to: "list"; readonly root: number; readonly directory: string }
   | { readonly to: "stats"; readonly root: number; readonly directory: string; readonly names: readonly string[] }
-  | { readonly to: "look"; readonly root: number; readonly wanted: readonly Wanted[]; readonly settledNs: bigint };
+  | {
+      readonly to: "look";
+      readonly root: number;
+      readonly wanted: readonly ProbeRequest[];
+      readonly settledNs: bigint;
+    };
 
 // No caller sees the stack of an error from here, and to record one costs several times the call.
 Error.stackTraceLimit = 0;
@@ -14,10 +19,10 @@ Error.stackTraceLimit = 0;
 const DIGEST_BYTES = 32;
 
 export default function run(job: ScanJob): unknown {
-  if (job.to === "list") return list(job.root, job.directory);
+  if (job.to === "list") return listDirectory(job.root, job.directory);
   if (job.to === "stats") return stats(job.root, job.directory, job.names);
-  const keptOf = ({ sizeBytes, bytesMax }: Wanted): number => (sizeBytes <= bytesMax ? sizeBytes : 0);
+  const keptOf = ({ sizeBytes, bytesMax }: ProbeRequest): number => (sizeBytes <= bytesMax ? sizeBytes : 0);
   const arena = new Arena(job.wanted.reduce((sum, each) => sum + keptOf(each) + DIGEST_BYTES, 0));
-  const looked = look(job.root, job.wanted, job.settledNs, arena);
-  return Tinypool.move({ [Tinypool.transferableSymbol]: arena.buffers, [Tinypool.valueSymbol]: looked } as never);
+  const probed = probeEntries(job.root, job.wanted, job.settledNs, arena);
+  return Tinypool.move({ [Tinypool.transferableSymbol]: arena.buffers, [Tinypool.valueSymbol]: probed } as never);
 }

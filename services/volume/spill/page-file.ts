@@ -3,7 +3,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { ulid } from "ulid";
 import { isRefusal } from "../../errors/errno.js";
 import { historyOf, inHistory } from "../history-root.js";
-import { isFull } from "../spending.js";
+import { isFull } from "../reserve-use.js";
 import { codeOf, type Handle, unless, type Volume } from "../volume.js";
 import { SPILL_LIMITS } from "./limits.js";
 
@@ -17,7 +17,7 @@ const LEFT_FREE = { bytes: 64 * MIB, factor: 4 };
 const SLOT_BYTES = 1024;
 
 /** A compressed value: its bytes, or where the file has them. */
-export type Page = Uint8Array | { readonly at: number; readonly sizeBytes: number };
+export type SpillPage = Uint8Array | { readonly at: number; readonly sizeBytes: number };
 
 const slotBytesOf = (sizeBytes: number): number => SLOT_BYTES * Math.ceil(sizeBytes / SLOT_BYTES);
 
@@ -36,7 +36,7 @@ export class PageFile implements AsyncDisposable {
 
   constructor(private readonly volume: Volume) {}
 
-  async write(value: unknown): Promise<Page> {
+  async write(value: unknown): Promise<SpillPage> {
     // A copy, since zlib returns a view of a larger buffer.
     const bytes = new Uint8Array(zstdCompressSync(serialize(value), ZSTD));
     if (this.memoryBytes + bytes.length > SPILL_LIMITS.compressedBytes && !this.isVolumeFull) {
@@ -50,14 +50,14 @@ export class PageFile implements AsyncDisposable {
     return bytes;
   }
 
-  async read<Value>(page: Page): Promise<Value> {
+  async read<Value>(page: SpillPage): Promise<Value> {
     if (page instanceof Uint8Array) return deserialize(zstdDecompressSync(page));
     const bytes = new Uint8Array(page.sizeBytes);
     await this.handle?.read(bytes, page.at);
     return await this.read(bytes);
   }
 
-  free(page: Page): void {
+  free(page: SpillPage): void {
     if (page instanceof Uint8Array) this.memoryBytes -= page.length;
     else if (!this.freeSlots.get(slotBytesOf(page.sizeBytes))?.push(page.at))
       this.freeSlots.set(slotBytesOf(page.sizeBytes), [page.at]);
@@ -78,8 +78,8 @@ export class PageFile implements AsyncDisposable {
   private async grow(slotBytes: number): Promise<number | undefined> {
     const at = this.fileBytes;
     if (at + slotBytes > this.allowedBytes) {
-      const room = await historyOf(this.volume).space?.().room();
-      if (room && room.freeBytes < LEFT_FREE.bytes + LEFT_FREE.factor * at) return undefined;
+      const capacity = await historyOf(this.volume).space?.().capacity();
+      if (capacity && capacity.freeBytes < LEFT_FREE.bytes + LEFT_FREE.factor * at) return undefined;
       this.allowedBytes = at + GROWTH_BYTES;
     }
     this.fileBytes += slotBytes;

@@ -3,7 +3,7 @@ import { firstIndex } from "../../model/search.js";
 import type { Items } from "../../model/sequences.js";
 import type { BufferPool, Resident } from "./buffer-pool.js";
 import { SPILL_LIMITS } from "./limits.js";
-import type { Page } from "./page-file.js";
+import type { SpillPage } from "./page-file.js";
 import { weightOf } from "./weight.js";
 
 export type Compare<Item> = (one: Item, other: Item) => number;
@@ -20,7 +20,7 @@ const SLICE_ITEMS = 16;
  */
 export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
   length = 0;
-  private runs: Page[][] = [];
+  private runs: SpillPage[][] = [];
   private lastOfRuns: Item | undefined;
   private tail: Item[] = [];
   private readonly resident: Resident = { heldBytes: 0, usedAt: 0, evict: () => this.writeTail() };
@@ -90,8 +90,8 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
     this.lastOfRuns = items.at(-1);
   }
 
-  private async write(batches: Items<readonly Item[]>): Promise<Page[]> {
-    const pages: Page[] = [];
+  private async write(batches: Items<readonly Item[]>): Promise<SpillPage[]> {
+    const pages: SpillPage[] = [];
     const items: Item[] = [];
     let bytes = 0;
     for await (const batch of batches)
@@ -108,7 +108,7 @@ export class SpillList<Item> implements AsyncIterable<Item>, Disposable {
   }
 
   /** Yields a batch whenever a page is used up. */
-  private async *merged(runs: readonly Page[][]): AsyncGenerator<Item[]> {
+  private async *merged(runs: readonly SpillPage[][]): AsyncGenerator<Item[]> {
     type Cursor = { readonly run: number; readonly page: number; readonly items: Item[]; at: number };
     /** In descending order, so that the last one has the next item. */
     const cursors: Cursor[] = [];

@@ -3,7 +3,7 @@ import { firstIndex } from "../../model/search.js";
 import type { Items } from "../../model/sequences.js";
 import type { BufferPool, Resident } from "./buffer-pool.js";
 import { SPILL_LIMITS } from "./limits.js";
-import type { Page } from "./page-file.js";
+import type { SpillPage } from "./page-file.js";
 import { SpillList } from "./spill-list.js";
 import { weightOf } from "./weight.js";
 
@@ -19,7 +19,7 @@ class Leaf<Key extends string, Value> implements Resident {
   heldBytes = 0;
   usedAt = 0;
   entries: Map<Key, Value> | undefined = new Map();
-  private page: Page | undefined;
+  private page: SpillPage | undefined;
   private evictedBytes = 0;
 
   constructor(

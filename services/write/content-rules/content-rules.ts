@@ -7,7 +7,7 @@ import { ParserProcess } from "./parser-process.js";
 import { Parsers, type ParsersLimits } from "./parsers.js";
 import { type Checkers, PathRules } from "./path-rules.js";
 import type { Rule } from "./rule.js";
-import { readRules } from "./rules-file.js";
+import { readContentRules } from "./rules-file.js";
 import { SETTING } from "./schema-files.js";
 
 export interface ContentSettings extends ParsersLimits {
@@ -32,7 +32,7 @@ export class ContentRules {
     const rules = await files.open(SETTING, async (read) => {
       // A process of its own: behind the contents that wait, a schema would hold up the renewal of certificates, too.
       using parser = new ParserProcess(settings);
-      return await readRules(contentRulesFile, read, parser);
+      return await readContentRules(contentRulesFile, read, parser);
     });
     const parsers = new Parsers(settings);
     return new ContentRules(rules, { parsers, parseBytesMax, results: new LRUCache(entriesAtMost(RESULTS_MAX)) });

@@ -15,21 +15,21 @@ export class Parsers {
   private readonly idle: ParserProcess[] = [];
   /** By identity. The one that was served last comes last. */
   private readonly waiting = new Map<string, Set<() => void>>();
-  private lent = 0;
+  private inUse = 0;
 
   constructor(private readonly limits: ParsersLimits) {}
 
   /** Runs `work` with a parser of its own. */
   async use<T>(work: (parser: ParserProcess) => Promise<T>, asker: Asker): Promise<T> {
     asker.signal.throwIfAborted();
-    if (this.lent < this.limits.parsersMax) this.lent += 1;
+    if (this.inUse < this.limits.parsersMax) this.inUse += 1;
     else await this.turn(asker);
     const parser = this.idle.pop() ?? new ParserProcess(this.limits);
     try {
       return await work(parser);
     } finally {
       this.idle.push(parser);
-      if (!this.handOn()) this.lent -= 1;
+      if (!this.handOn()) this.inUse -= 1;
     }
   }
 

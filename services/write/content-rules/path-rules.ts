@@ -7,7 +7,7 @@ import { type Rule, syntaxOf } from "./rule.js";
 import { Scan } from "./scan.js";
 
 /** A whole content that is to be checked. */
-export interface Candidate {
+export interface ContentToCheck {
   readonly sha256: Uint8Array;
   readonly sizeBytes: number;
   /** Whether `read` is certain to give the bytes with this digest. Only then are results kept under it. */
@@ -73,7 +73,7 @@ export class PathRules {
   }
 
   /** Checks a whole content, the cheapest things first. */
-  async check(candidate: Candidate, asker: Asker): Promise<void> {
+  async check(candidate: ContentToCheck, asker: Asker): Promise<void> {
     const { sha256, sizeBytes, isStable, read } = candidate;
     this.checkSize(sizeBytes);
     this.checkDigest(sha256);
@@ -90,7 +90,7 @@ export class PathRules {
     return JSON.stringify([hex(sha256), this.rules.map(({ format, mediaTypes }) => [format, mediaTypes])]);
   }
 
-  private async parse(rule: Rule, candidate: Candidate, asker: Asker): Promise<void> {
+  private async parse(rule: Rule, candidate: ContentToCheck, asker: Asker): Promise<void> {
     const syntax = syntaxOf(rule);
     if (!syntax) return;
     const { parsers, results } = this.checkers;
@@ -110,7 +110,7 @@ export class PathRules {
     }
   }
 
-  private async bytesOf({ read }: Candidate): Promise<Uint8Array> {
+  private async bytesOf({ read }: ContentToCheck): Promise<Uint8Array> {
     const chunks: Uint8Array[] = [];
     let sizeBytes = 0;
     for await (const chunk of read()) {

@@ -97,7 +97,7 @@ const fileOf = (types: readonly string[]) =>
   });
 
 /** Reads `contentRulesFile` and its schemas. Throws NamedFileError. */
-export async function readRules(file: string, read: ReadNamed, parser: ParserProcess): Promise<Rule[]> {
+export async function readContentRules(file: string, read: ReadNamed, parser: ParserProcess): Promise<Rule[]> {
   // Loaded here, so that a replica without rules does not pay for it.
   const { supportedMimeTypes } = await import("file-type");
   const written = parseRules(file, String(await read(SETTING, file)), [...supportedMimeTypes, UNKNOWN_TYPE]);

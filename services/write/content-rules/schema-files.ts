@@ -13,7 +13,8 @@ const FILES_MAX = 100;
 /** Reads a schema and the files that it refers to, and makes sure that it compiles. Throws NamedFileError. */
 export async function readSchema(root: string, read: ReadNamed, parser: ParserProcess): Promise<Schema> {
   const files: SchemaFile[] = [];
-  let [file, uri] = [root, pathToFileURL(root).href];
+  let file = root;
+  let uri = pathToFileURL(root).href;
   while (files.length < FILES_MAX) {
     files.push({ uri, syntax: /\.ya?ml$/i.test(file) ? "yaml" : "json", text: String(await read(SETTING, file)) });
     const { problem, missing } = await parser
@@ -30,7 +31,8 @@ export async function readSchema(root: string, read: ReadNamed, parser: ParserPr
 /** The file for a reference. It lies relative to `root` as `uri` does to `base`, the `$id` of that schema. */
 function fileAt(uri: string, base: string, root: string): string {
   const own = pathToFileURL(root).href;
-  const [to, from] = [URL.parse(uri, own), URL.parse(base, own)];
+  const to = URL.parse(uri, own);
+  const from = URL.parse(base, own);
   try {
     if (to && from && to.origin === from.origin && to.pathname.startsWith("/"))
       return fileURLToPath(new URL(`./${path.relative(path.dirname(from.pathname), to.pathname)}`, own));

@@ -50,8 +50,8 @@ function startOfCharacter(bytes: Uint8Array, at: number): number {
 function validBytesOf(bytes: Buffer): number {
   if (isUtf8(bytes)) return bytes.length;
   // Decoding replaces what is invalid, so the first difference lies in the first replacement.
-  const mended = Buffer.from(bytes.toString());
+  const repaired = Buffer.from(bytes.toString());
   let same = 0;
-  while (bytes[same] === mended[same]) same++;
-  return startOfCharacter(mended, same);
+  while (bytes[same] === repaired[same]) same++;
+  return startOfCharacter(repaired, same);
 }

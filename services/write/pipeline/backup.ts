@@ -1,6 +1,6 @@
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
-import type { Coverage } from "../../index/redis/coverage.js";
-import type { Known } from "../../index/redis/index.js";
+import type { IndexCoverage } from "../../index/redis/coverage.js";
+import type { LookUpResult } from "../../index/redis/index.js";
 import type { Content } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { hasContent, typeOfContent } from "../../model/link.js";
@@ -23,12 +23,12 @@ import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { bridged, type Head, type Heads, ignoreDamage, outsideSinceMs } from "../../storage/protocol/heads.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { cancellable } from "../../volume/cancellation.js";
+import type { Outside } from "../../volume/scan/consistent-read.js";
 import { OldNames } from "../../volume/scan/old-names.js";
-import type { Outside } from "../../volume/scan/steady-read.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { capture } from "./capture.js";
-import type { Rider } from "./group.js";
+import type { GroupFollower } from "./group.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -81,7 +81,7 @@ export class Backup {
     private readonly journals: Journals,
     private readonly heads: Heads,
     private readonly store: Store,
-    private readonly coverage: Coverage,
+    private readonly coverage: IndexCoverage,
     private readonly limits: BackupLimits,
   ) {}
 
@@ -99,7 +99,7 @@ export class Backup {
       // Only this path of the record: the others may have earlier changes that must be indexed first.
       for (const record of await this.chainNotIndexed(path, head, plan, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
-      await locked.group?.keep((rider) => this.isNew(rider, path, head));
+      await locked.group?.keep((follower) => this.isNew(follower, path, head));
     });
     await eachOf(checks, PARALLEL, (check) => this.check(check, heads.get(check.path), locked));
     const paths: PathBase[] = [];
@@ -110,10 +110,10 @@ export class Backup {
   }
 
   /** A repeated request leaves its group, and gets its first outcome alone (I5). */
-  private async isNew(rider: Rider, path: FilePath, head: Head | undefined): Promise<boolean> {
-    const known = await rider.known;
+  private async isNew(follower: GroupFollower, path: FilePath, head: Head | undefined): Promise<boolean> {
+    const known = await follower.known;
     try {
-      await this.chainNotIndexed(path, head, rider, known);
+      await this.chainNotIndexed(path, head, follower, known);
       return known.earlier === undefined;
     } catch (error) {
       if (error instanceof EarlierOutcome) return false;
@@ -136,7 +136,7 @@ export class Backup {
     path: FilePath,
     head: Head | undefined,
     plan: Pick<Plan, "operation">,
-    known: Known,
+    known: LookUpResult,
   ): Promise<OperationRecord[]> {
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     const chain: OperationRecord[] = [];
@@ -166,7 +166,7 @@ export class Backup {
   private async check(check: Check, head: Head | undefined, locked: LockedOperation): Promise<void> {
     const found = await this.find(check.path, head);
     await using live = found?.live;
-    const seen = await this.lookUntilStable(live, found?.stat, head, locked);
+    const seen = await this.probeUntilStable(live, found?.stat, head, locked);
     checkCondition(check, foundOf({ ...seen, head }));
   }
 
@@ -178,20 +178,20 @@ export class Backup {
     prepared: Prepared,
   ): Promise<PathBase> {
     const { path } = intent;
-    const look = prepared.paths[part]?.look;
-    const isOldName = await this.dropsOldName(intent, look);
-    const proven = look && !isOldName && prepared.areLooksProven && this.provenBy(look.stat, head);
+    const probe = prepared.paths[part]?.probe;
+    const isOldName = await this.dropsOldName(intent, probe);
+    const proven = probe && !isOldName && prepared.areProbesProven && this.provenBy(probe.stat, head);
     if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared);
     const found = await this.find(
       path,
       head,
-      look?.live && !isOldName ? { live: look.live, stat: look.stat } : undefined,
+      probe?.live && !isOldName ? { live: probe.live, stat: probe.stat } : undefined,
     );
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
-    if (live && isOnly && live !== look?.live) locked.held.use(live);
+    if (live && isOnly && live !== probe?.live) locked.held.use(live);
     try {
-      const seen = await this.lookUntilStable(live, found?.stat, head, locked);
+      const seen = await this.probeUntilStable(live, found?.stat, head, locked);
       const base = await this.baseAt(intent, part, live, seen, head, locked, prepared);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
@@ -201,10 +201,10 @@ export class Backup {
   }
 
   /** A new entry is not refused for a name that only this host's cache still has. */
-  private async dropsOldName(intent: Intent, look: PreparedPath["look"]): Promise<boolean> {
+  private async dropsOldName(intent: Intent, probe: PreparedPath["probe"]): Promise<boolean> {
     const { volume } = this;
     if (!volume.keepsOldNames || !isCreateOnly(intent)) return false;
-    const stat = look ? look.stat : await unless(["ENOENT"], volume.peek(intent.path));
+    const stat = probe ? probe.stat : await unless(["ENOENT"], volume.peek(intent.path));
     return stat !== undefined && (await new OldNames(volume).drop(intent.path));
   }
 
@@ -248,7 +248,7 @@ export class Backup {
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
     // which must not fail then, so it is tried here.
     const commitsFirst = !intent.source || stagesLink(intent) || locked.plan.operation.intents.length > 1;
-    if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.look?.isChangeable)
+    if (commitsFirst && !intent.keepsDirectory && !prepared.paths[part]?.probe?.isChangeable)
       await this.volume.dryRun(path, directionOf(intent), dryRunOptionsOf(intent, locked.plan.operation));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
@@ -305,7 +305,7 @@ export class Backup {
    * afterwards, no rival has published there, so another program changed the file. While a network volume still shows
    * what was there before the head, the comparison is repeated for `baseSettleMs`.
    */
-  private async lookUntilStable(
+  private async probeUntilStable(
     live: LiveName | undefined,
     first: Stat | undefined,
     head: Head | undefined,

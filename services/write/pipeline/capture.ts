@@ -3,9 +3,9 @@ import { allOf } from "../../model/each.js";
 import { metadataOf, sameMetadata, withoutPrivileges } from "../../model/file-metadata.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
+import { mayUseReserve } from "../../volume/reserve-use.js";
+import { type Outside, readAnyway } from "../../volume/scan/consistent-read.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
-import { type Outside, readAnyway } from "../../volume/scan/steady-read.js";
-import { isSpending } from "../../volume/spending.js";
 import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 
 /** Copies what another program put at `live` into the store, and returns it; undefined when it is gone. */
@@ -18,7 +18,7 @@ export async function capture(
   const { operation, part, paths, inlineBytesMax } = options;
   const stat = await volume.stat(live);
   // Only deletes may use the reserve. Through a second name, another program could change the revision.
-  if (isSpending() && stat?.type === "file" && stat.sizeBytes > inlineBytesMax && stat.links === 1) {
+  if (mayUseReserve() && stat?.type === "file" && stat.sizeBytes > inlineBytesMax && stat.links === 1) {
     const adopted = await adopt(volume, store, live, stat, options);
     if (adopted) return adopted;
   }

@@ -13,11 +13,11 @@ import { deniedAt } from "../../volume/denied.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
-import { replacedFile } from "./given.js";
 import { recordsOf } from "./group-records.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
+import { replacedFile } from "./resolved-source.js";
 import type { StagedFile } from "./staged.js";
 import type { Verified } from "./verify.js";
 
@@ -41,19 +41,19 @@ export class Commit {
     const { operation } = plan;
     const { attempt } = locked;
     const whole = this.record(plan, locked, base, verified, await this.clock.nowMs());
-    const riders = locked.group ? recordsOf(locked.group, whole, verified.files[0]?.prefixes ?? []) : [];
-    const record = riders.pop() ?? whole;
+    const followers = locked.group ? recordsOf(locked.group, whole, verified.files[0]?.prefixes ?? []) : [];
+    const record = followers.pop() ?? whole;
     for (const { content, revision } of base.paths)
       assert(content === undefined || revision > 0, "I4: the base is not a revision that can be restored");
     locked.assertHeld();
 
-    const announcement = this.announcer.begin([...base.notIndexed, ...riders, record]);
+    const announcement = this.announcer.begin([...base.notIndexed, ...followers, record]);
     locked.announcement = announcement;
     // BreakLock would report the owner of a kept baton.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
-      announcement.journaled(await attempt.journal(record, riders));
+      announcement.journaled(await attempt.journal(record, followers));
     } catch (error) {
       if (error instanceof RangeError) throw new LimitExceededError({ field: "operations", limit: error.message });
       throw error;
@@ -98,8 +98,8 @@ export class Commit {
     const { path } = first.intent;
     const isNew = this.kind === "network" && !first.content;
     try {
-      const lifts = !isGuarded(first.intent, locked.plan.operation);
-      await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton, lifts });
+      const overridesMode = !isGuarded(first.intent, locked.plan.operation);
+      await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton, overridesMode });
     } catch (error) {
       if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
         throw new HiddenFileError({ path, operationId: locked.attempt.operation });

@@ -8,10 +8,10 @@ import { uploadName } from "../../storage/protocol/names.js";
 import { codeOf, type Handle, unless, type Volume } from "../../volume/volume.js";
 import type { ContentRules } from "../content-rules/content-rules.js";
 import type { Asker } from "../content-rules/parsers.js";
-import type { Candidate, PathRules } from "../content-rules/path-rules.js";
-import { edited } from "./given.js";
+import type { ContentToCheck, PathRules } from "../content-rules/path-rules.js";
 import { expectedLink } from "./link-rule.js";
 import { LinkedContents, type LinkMaker } from "./linked-contents.js";
+import { edited } from "./resolved-source.js";
 import type { StagedFile } from "./staged.js";
 
 /**
@@ -89,7 +89,7 @@ export class Contents {
   }
 
   /** Checks a content that no file has. `isStable` says that `read` gives the same bytes each time. */
-  async checkMade(intent: Intent, read: Candidate["read"], isStable: boolean, asker: Asker): Promise<void> {
+  async checkMade(intent: Intent, read: ContentToCheck["read"], isStable: boolean, asker: Asker): Promise<void> {
     const rules = this.admitted(intent);
     if (rules) await checkRead(rules, read, isStable, asker);
   }
@@ -142,7 +142,12 @@ export class Contents {
 const isNew = ({ path, source }: Intent): boolean =>
   source !== undefined && source.from !== "base" && (source.from !== "revision" || source.path !== path);
 
-async function checkRead(rules: PathRules, read: Candidate["read"], isStable: boolean, asker: Asker): Promise<void> {
+async function checkRead(
+  rules: PathRules,
+  read: ContentToCheck["read"],
+  isStable: boolean,
+  asker: Asker,
+): Promise<void> {
   const digest = createHash("sha256");
   let sizeBytes = 0;
   for await (const chunk of read()) {

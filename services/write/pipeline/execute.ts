@@ -10,16 +10,16 @@ import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
+import { DeltaPlanner, replacedBy } from "./delta-planner.js";
 import { Digests } from "./digests.js";
-import { pour, readLive } from "./filling.js";
-import { type Filling, type Given, give, replacedFile } from "./given.js";
+import { readLive, writeChunks } from "./filling.js";
 import { type Group, intentOf } from "./group.js";
-import { Lending, replacedBy } from "./lending.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import { Moving } from "./moving.js";
 import type { Prefilled } from "./prefilled.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
+import { type FillSource, type ResolvedSource, replacedFile, resolveSource } from "./resolved-source.js";
 import { FilePermissions, isUnowned, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 import { stageHardLink } from "./staged-hard-link.js";
@@ -36,18 +36,18 @@ interface Written {
   readonly sizeBytes: number;
   /** Where these bytes are kept for the history; undefined while only the staged file has them. */
   readonly body: Content["body"] | undefined;
-  readonly attributes: Given["attributes"];
+  readonly attributes: ResolvedSource["attributes"];
   /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
   readonly held: Uint8Array | undefined;
   readonly prefixes?: StagedFile["prefixes"];
   /** Set when the bytes were made of a revision, which has just read back right from the store. */
-  readonly from?: Pick<Given, "known">;
+  readonly from?: Pick<ResolvedSource, "known">;
 }
 
 /** Fills the staged files, unless their prefills are right already. Never touches a live one. */
 export class Execute {
   private readonly rights: FilePermissions;
-  private readonly lending: Lending;
+  private readonly deltaPlanner: DeltaPlanner;
   private readonly moving: Moving;
 
   constructor(
@@ -61,8 +61,8 @@ export class Execute {
     private readonly contents: Contents | undefined,
   ) {
     this.rights = new FilePermissions(volume);
-    this.lending = new Lending(store, limits);
-    this.moving = new Moving(volume, store, this.lending, limits);
+    this.deltaPlanner = new DeltaPlanner(store, limits);
+    this.moving = new Moving(volume, store, this.deltaPlanner, limits);
   }
 
   async run(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
@@ -91,7 +91,7 @@ export class Execute {
       if (!contents?.rulesOf(intent)) return true;
       const { source } = group.intentAfter(before, operation);
       const read = async function* () {
-        yield* (await give(source as Filling, base, [base], store)).chunks;
+        yield* (await resolveSource(source as FillSource, base, [base], store)).chunks;
       };
       // Alone, the change meets the same failure and reports it.
       return await contents.checkMade(intent, read, true, operation).then(
@@ -129,7 +129,7 @@ export class Execute {
 
   private async fill(
     locked: LockedOperation,
-    { file, look }: PreparedPath,
+    { file, probe }: PreparedPath,
     base: PathBase,
     bases: readonly PathBase[],
     part: number,
@@ -150,11 +150,13 @@ export class Execute {
     }
     let written = found;
     const { id } = locked.plan.operation;
-    const borrowing =
-      written.from && !written.held ? await this.lending.of(id, source, base, bases, written.from.known) : undefined;
-    if (borrowing?.own) {
+    const deltaPlan =
+      written.from && !written.held
+        ? await this.deltaPlanner.of(id, source, base, bases, written.from.known)
+        : undefined;
+    if (deltaPlan?.own) {
       const of = { operation: id, path: intent.path, revision: base.revision + 1 };
-      written = { ...written, body: { own: borrowing.own, loan: borrowing.loan, of } };
+      written = { ...written, body: { own: deltaPlan.own, delta: deltaPlan.delta, of } };
     } else if (written.body && "object" in written.body) {
       const object = await this.store.share(id, String(part), written.body);
       if (object) locked.attempt.objects.push(object);
@@ -169,7 +171,7 @@ export class Execute {
     const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const rights = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
+    const rights = await this.rights.ofFile(intent, attributes, modeWanted, probe?.inheritsNothing);
     const { mode } = rights;
     const wanted = { ...rights, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await prefill.fill(held, wanted));
@@ -185,7 +187,7 @@ export class Execute {
     const { body: kept, inspected: readBack } = written.body
       ? { body: written.body, inspected: filled }
       : await this.keep(locked, handle, part, bases.length, sizeBytes);
-    const body = borrowing && "object" in kept ? { ...kept, loan: borrowing.loan } : kept;
+    const body = deltaPlan && "object" in kept ? { ...kept, delta: deltaPlan.delta } : kept;
     if (isShut) await handle.setAttributes({ ...wanted, xattrs: {} }).then(() => handle.sync());
     const inspected = isShut ? readBack && { ...readBack, stat: await handle.stat() } : readBack;
     const stats = inspected?.stat ?? (await handle.stat());
@@ -249,11 +251,11 @@ export class Execute {
     // The stage `verify` applies the content rules.
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
-    const given = await give(source, base, bases, this.store);
+    const given = await resolveSource(source, base, bases, this.store);
     if (given.attributes?.link) return { target: given.attributes.link, source: given.attributes };
-    const written = await this.pour(given, prefill, inlineBytesMax, base.intent).then(
-      (poured): Written => ({ ...poured, from: given }),
-      (error: unknown) => this.pourLive(error, prefill, source, base, bases, inlineBytesMax),
+    const written = await this.writeChunks(given, prefill, inlineBytesMax, base.intent).then(
+      (written): Written => ({ ...written, from: given }),
+      (error: unknown) => this.copyLive(error, prefill, source, base, bases, inlineBytesMax),
     );
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
@@ -264,10 +266,10 @@ export class Execute {
    * Begins again from the live file if the store's copy of it is damaged. The new content is then stored whole, so the
    * damage goes no further. Throws `error` if the live file does not have the digest either.
    */
-  private async pourLive(
+  private async copyLive(
     error: unknown,
     prefill: Prefilled,
-    source: Filling,
+    source: FillSource,
     base: PathBase,
     bases: readonly PathBase[],
     inlineBytesMax: number,
@@ -277,22 +279,22 @@ export class Execute {
     const read = (content: Content) =>
       digested(readLive(this.volume, replaced.intent.path, content.sizeBytes), content, "live file");
     await prefill.restart();
-    const given = { ...(await give(source, base, bases, { read })), known: undefined };
-    return await this.pour(given, prefill, inlineBytesMax, base.intent).catch((again: unknown) => {
+    const given = { ...(await resolveSource(source, base, bases, { read })), known: undefined };
+    return await this.writeChunks(given, prefill, inlineBytesMax, base.intent).catch((again: unknown) => {
       throw again instanceof RevisionCorruptError ? error : again;
     });
   }
 
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
-  private async pour(
-    { chunks, ends, known, attributes }: Given,
+  private async writeChunks(
+    { chunks, ends, known, attributes }: ResolvedSource,
     prefill: Prefilled,
     inlineBytesMax: number,
     intent: Intent,
   ) {
     const rules = this.contents?.rulesOf(intent);
     const digest = new Digests(ends);
-    const { sizeBytes, held } = await pour(chunks, prefill.handle, {
+    const { sizeBytes, held } = await writeChunks(chunks, prefill.handle, {
       heldBytesMax: inlineBytesMax,
       uploadBytesMax: this.limits.uploadBytesMax,
       field: "data",

@@ -12,7 +12,7 @@ export async function* readLive(volume: Volume, path: FilePath, sizeBytes: numbe
   yield* readHandle(handle, 0, sizeBytes);
 }
 
-interface Pouring {
+interface ChunkWriteOptions {
   /** A content up to this size is only gathered, since one call writes it together with the attributes. */
   readonly heldBytesMax: number;
   readonly uploadBytesMax: number;
@@ -25,10 +25,10 @@ interface Pouring {
 }
 
 /** Writes `chunks` into an empty file, with holes for zeros. `held` is a small content, whole and not written. */
-export async function pour(
+export async function writeChunks(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   handle: Handle,
-  { heldBytesMax, uploadBytesMax, field, onChunk, onLarge }: Pouring,
+  { heldBytesMax, uploadBytesMax, field, onChunk, onLarge }: ChunkWriteOptions,
 ): Promise<{ sizeBytes: number; held: Uint8Array | undefined }> {
   let small: Uint8Array[] | undefined = [];
   let sizeBytes = 0;

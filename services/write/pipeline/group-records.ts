@@ -1,12 +1,12 @@
 import type { Content } from "../../model/content.js";
-import { addRun, type Loan, lentRange, type Run } from "../../model/loan.js";
+import { addRun, baseRange, type Delta, type Run } from "../../model/delta.js";
 import type { Operation } from "../../model/operation-request.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
-import { bytesOf, type Group, intentOf } from "./group.js";
+import { type Group, intentOf, payloadOf } from "./group.js";
 
 /** The revision before a change of a group, as far as a loan needs it. */
-type Lender = Pick<Loan, "lender" | "lenderSha256">;
+type DeltaBase = Pick<Delta, "deltaBase" | "baseSha256">;
 
 /**
  * Makes a record for each change of a group, in the order of their revisions. `whole` is the record that the carrier would
@@ -17,32 +17,32 @@ type Lender = Pick<Loan, "lender" | "lenderSha256">;
  */
 export function recordsOf(group: Group, whole: OperationRecord, prefixes: readonly Uint8Array[]): OperationRecord[] {
   const final = whole.changes[0] as PathChange;
-  const members = [...group.riders.map(({ operation }) => operation), group.carrier];
+  const members = [...group.followers.map(({ operation }) => operation), group.leader];
   const staged = final.content as Content;
-  let sizeBytes = staged.sizeBytes - members.reduce((sum, member) => sum + bytesOf(member).length, 0);
+  let sizeBytes = staged.sizeBytes - members.reduce((sum, member) => sum + payloadOf(member).length, 0);
   let base: Pick<PathChange, "baseOperation" | "baseRevision" | "backupRevision"> = final;
-  let lender: Lender | undefined = "inline" in staged.body ? undefined : staged.body.loan;
+  let deltaBase: DeltaBase | undefined = "inline" in staged.body ? undefined : staged.body.delta;
   return members.map((member, at) => {
     const { id, requestId, identity, requestSha256, labels, traceId } = member;
     const { baseOperation, baseRevision, backupRevision } = base;
     const of = { operation: id, path: final.path, revision: final.revision + at };
-    const isCarrier = member === group.carrier;
+    const isLeader = member === group.leader;
     const { source } = intentOf(member);
     let content: Content;
     if (source?.from === "bytes")
       content = { ...staged, sha256: source.sha256, sizeBytes: source.bytes.length, body: { inline: source.bytes } };
     else {
-      const body = appended(member, staged, sizeBytes, lender, isCarrier, of);
-      sizeBytes += bytesOf(member).length;
-      content = { ...staged, sha256: isCarrier ? staged.sha256 : (prefixes[at] as Uint8Array), sizeBytes, body };
+      const body = appended(member, staged, sizeBytes, deltaBase, isLeader, of);
+      sizeBytes += payloadOf(member).length;
+      content = { ...staged, sha256: isLeader ? staged.sha256 : (prefixes[at] as Uint8Array), sizeBytes, body };
     }
     base = { baseOperation: id, baseRevision: of.revision, backupRevision: of.revision };
-    lender &&= { lender: of, lenderSha256: content.sha256 };
+    deltaBase &&= { deltaBase: of, baseSha256: content.sha256 };
     // A rider's revision never is a live file.
-    const inode = isCarrier ? final.inode : 0n;
+    const inode = isLeader ? final.inode : 0n;
     const change = { ...final, baseOperation, baseRevision, backupRevision, revision: of.revision, content, inode };
     const own = { operation: id, requestId, identity, requestSha256, labels, traceId };
-    return { ...own, timeMs: whole.timeMs, changes: [change], carrier: whole.operation };
+    return { ...own, timeMs: whole.timeMs, changes: [change], leader: whole.operation };
   });
 }
 
@@ -51,16 +51,16 @@ function appended(
   member: Operation,
   { body }: Content,
   baseBytes: number,
-  lender: Lender | undefined,
-  isCarrier: boolean,
-  of: Loan["lender"],
+  deltaBase: DeltaBase | undefined,
+  isLeader: boolean,
+  of: Delta["deltaBase"],
 ): Content["body"] {
-  const own = bytesOf(member);
+  const own = payloadOf(member);
   if ("inline" in body) return { inline: body.inline.subarray(0, baseBytes + own.length) };
   // The file outgrows the journal, or its base cannot lend. Each revision would need a copy of its own.
-  if (!lender) throw new NotGroupedError();
-  const runs: Run<"own">[] = lentRange(0, baseBytes);
+  if (!deltaBase) throw new NotGroupedError();
+  const runs: Run<"own">[] = baseRange(0, baseBytes);
   addRun(runs, { source: "own", offset: 0, length: own.length });
-  const loan = { lender: lender.lender, lenderSha256: lender.lenderSha256, runs };
-  return isCarrier && "object" in body ? { ...body, loan } : { own, loan, of };
+  const delta = { deltaBase: deltaBase.deltaBase, baseSha256: deltaBase.baseSha256, runs };
+  return isLeader && "object" in body ? { ...body, delta } : { own, delta, of };
 }

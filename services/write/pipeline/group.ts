@@ -1,5 +1,5 @@
 import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
-import type { Known } from "../../index/redis/index.js";
+import type { LookUpResult } from "../../index/redis/index.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import type { Intent, Operation } from "../../model/operation-request.js";
 import type { Receipt } from "../../model/receipt.js";
@@ -12,20 +12,20 @@ import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 export const intentOf = ({ intents }: Operation): Intent => intents[0] as Intent;
 
 /** The bytes that such a change writes or appends. */
-export function bytesOf(operation: Operation): Uint8Array {
+export function payloadOf(operation: Operation): Uint8Array {
   const { source } = intentOf(operation);
   if (source?.from !== "bytes" && source?.from !== "append") throw new TypeError("only writes and appends are grouped");
   return source.bytes;
 }
 
 /** Result of `lock` for a change that a later one of its group carries through the other stages. */
-export class Rider {
+export class GroupFollower {
   private readonly outcome = Promise.withResolvers<Receipt>();
 
   constructor(
     readonly operation: Operation,
     /** The index's answer about its request id. */
-    readonly known: Promise<Known>,
+    readonly known: Promise<LookUpResult>,
     readonly wait: LeaseWait,
   ) {
     // The outcome may come before the rider waits for it.
@@ -55,42 +55,42 @@ export class Rider {
 export class Group {
   constructor(
     /** In the order of their revisions. */
-    public riders: readonly Rider[],
-    readonly carrier: Operation,
+    public followers: readonly GroupFollower[],
+    readonly leader: Operation,
   ) {}
 
   /** The carrier's intent, which appends the riders' bytes before its own. */
   get intent(): Intent {
-    return this.intentAfter(this.riders, this.carrier);
+    return this.intentAfter(this.followers, this.leader);
   }
 
   /** The intent that makes the revision of `member` from the group's base, when `before` go first. */
-  intentAfter(before: readonly Rider[], member: Operation): Intent {
+  intentAfter(before: readonly GroupFollower[], member: Operation): Intent {
     const intent = intentOf(member);
     if (intent.source?.from !== "append") return intent;
-    const parts = before.map(({ operation }) => bytesOf(operation));
+    const parts = before.map(({ operation }) => payloadOf(operation));
     const bytes = Buffer.concat([...parts, intent.source.bytes]);
     return { ...intent, source: { from: "append", bytes, parts: parts.map(({ length }) => length) } };
   }
 
   /** Asks about each rider in turn, with those before it that stay. The others leave. */
-  async keep(stays: (rider: Rider, before: readonly Rider[]) => Promise<boolean>): Promise<void> {
-    const kept: Rider[] = [];
-    for (const rider of this.riders)
-      if (!rider.operation.signal.aborted && (await stays(rider, kept))) kept.push(rider);
-      else rider.failed(new NotGroupedError());
-    this.riders = kept;
+  async keep(stays: (follower: GroupFollower, before: readonly GroupFollower[]) => Promise<boolean>): Promise<void> {
+    const kept: GroupFollower[] = [];
+    for (const follower of this.followers)
+      if (!follower.operation.signal.aborted && (await stays(follower, kept))) kept.push(follower);
+      else follower.failed(new NotGroupedError());
+    this.followers = kept;
   }
 
   /** No change is made whose caller has gone or is out of time. */
   throwIfAborted(): void {
-    if (this.riders.some(({ operation }) => operation.signal.aborted)) throw new NotGroupedError();
+    if (this.followers.some(({ operation }) => operation.signal.aborted)) throw new NotGroupedError();
   }
 
   /** Waits for the carrier's stages, and tells the riders their outcomes. */
   async carriedBy(stages: Promise<Receipt>, { attempt }: { readonly attempt: Attempt }): Promise<Receipt> {
     const receipt = await stages.catch((error: unknown) => Promise.reject(this.failed(error)));
-    for (const [at, rider] of this.riders.entries()) rider.committed(attempt.riders[at] as OperationRecord);
+    for (const [at, follower] of this.followers.entries()) follower.committed(attempt.followers[at] as OperationRecord);
     return receipt;
   }
 
@@ -98,10 +98,10 @@ export class Group {
   failed(error: unknown): unknown {
     const failure = error instanceof SafeOperationError ? error : undefined;
     const isUnknown = failure?.outcome === "UNKNOWN";
-    for (const rider of this.riders) {
-      const { id: operationId, requestId } = rider.operation;
-      const { path } = intentOf(rider.operation);
-      rider.failed(
+    for (const follower of this.followers) {
+      const { id: operationId, requestId } = follower.operation;
+      const { path } = intentOf(follower.operation);
+      follower.failed(
         isUnknown ? new OutcomeUnknownError({ path, operationId, requestId }, error) : new NotGroupedError(),
       );
     }

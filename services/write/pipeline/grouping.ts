@@ -1,9 +1,9 @@
-import type { Known } from "../../index/redis/index.js";
+import type { LookUpResult } from "../../index/redis/index.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import type { OperationId } from "../../model/operation.js";
 import { isCreateOnly, type Operation } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
-import { bytesOf, Group, intentOf, Rider } from "./group.js";
+import { Group, GroupFollower, intentOf, payloadOf } from "./group.js";
 import type { OperationLease } from "./locked-operation.js";
 
 export interface GroupLimits {
@@ -21,7 +21,7 @@ export interface Turn {
 interface Candidate {
   readonly operation: Operation;
   readonly sinceMs: number;
-  place: Turn | Rider | undefined;
+  role: Turn | GroupFollower | undefined;
 }
 
 /** Ends the wait of a change that has joined a group. Nothing reports it. */
@@ -44,32 +44,32 @@ export class Grouping {
   async turnOf(
     operation: Operation,
     acquiring: Promise<OperationLease>,
-    lookUp: (rider: Operation, lease: OperationLease) => Promise<Known>,
-  ): Promise<Turn | Rider> {
+    lookUp: (follower: Operation, lease: OperationLease) => Promise<LookUpResult>,
+  ): Promise<Turn | GroupFollower> {
     if (!this.mayShare(operation)) return { lease: await acquiring };
-    const own: Candidate = { operation, sinceMs: performance.now(), place: undefined };
+    const own: Candidate = { operation, sinceMs: performance.now(), role: undefined };
     this.waiting.set(operation.id, own);
     const [got] = await Promise.allSettled([acquiring]);
     this.waiting.delete(operation.id);
-    if (own.place) {
+    if (own.role) {
       // The lock servers have granted a second lease, because that of the group has run out.
       if (got.status === "fulfilled") got.value.release();
-      return own.place;
+      return own.role;
     }
     if (got.status === "rejected") throw got.reason;
     const lease = got.value;
     const members = this.gather(own);
-    const carrier = members.pop() as Candidate;
-    if (carrier === own) return { lease };
+    const leader = members.pop() as Candidate;
+    if (leader === own) return { lease };
     const waitOf = ({ sinceMs }: Candidate) => ({ waitedMs: performance.now() - sinceMs, hasWaited: true });
-    const riders = members.map((member) => {
+    const followers = members.map((member) => {
       const { waitedMs, hasWaited } = member === own ? lease : waitOf(member);
       const wait = { waitedMs, hasWaited, isKept: lease.isKept, holder: lease.waitedFor };
-      member.place = new Rider(member.operation, lookUp(member.operation, lease), wait);
-      return member.place;
+      member.role = new GroupFollower(member.operation, lookUp(member.operation, lease), wait);
+      return member.role;
     });
-    carrier.place = { lease: Object.assign(lease, waitOf(carrier)), group: new Group(riders, carrier.operation) };
-    return riders[0] as Rider;
+    leader.role = { lease: Object.assign(lease, waitOf(leader)), group: new Group(followers, leader.operation) };
+    return followers[0] as GroupFollower;
   }
 
   /**
@@ -90,11 +90,11 @@ export class Grouping {
   /** `first`, and the changes behind it up to the first that does not fit. Their waits end. */
   private gather(first: Candidate): Candidate[] {
     const members = [first];
-    let sizeBytes = bytesOf(first.operation).length;
+    let sizeBytes = payloadOf(first.operation).length;
     for (const waiting of this.leases.waitingFor(intentOf(first.operation).path, this.limits.groupChangesMax - 1)) {
       const next = this.waiting.get(waiting.entry.owner.operation);
-      if (!next || next.place || !fits(next.operation, members)) break;
-      sizeBytes += bytesOf(next.operation).length;
+      if (!next || next.role || !fits(next.operation, members)) break;
+      sizeBytes += payloadOf(next.operation).length;
       if (sizeBytes > GROUP_BYTES_MAX) break;
       members.push(next);
       waiting.fail(JOINED);
@@ -109,7 +109,8 @@ const GROUP_BYTES_MAX = 480 * 1024;
 /** All changes of a group give the file the same attributes. A request that comes twice must find its first run (I5). */
 function fits(operation: Operation, members: readonly Candidate[]): boolean {
   const first = (members[0] as Candidate).operation;
-  const [one, other] = [intentOf(first), intentOf(operation)];
+  const one = intentOf(first);
+  const other = intentOf(operation);
   const isAlike = one.kind === other.kind && one.mode === other.mode && one.replacesLink === other.replacesLink;
   const isRepeated = members.some((member) => isSameRequest(member.operation, operation));
   return isAlike && first.priority === operation.priority && !isRepeated;

@@ -50,18 +50,19 @@ function leadsAsBefore(
 ): boolean {
   if (target[0] === SLASH) return true;
   const ups = Buffer.from(target).toString("latin1").match(CLIMB)?.[0].match(/\.\./g)?.length ?? 0;
-  if (placeAbove(origin, ups + 1) === placeAbove(path, ups + 1)) return true;
+  if (locationAbove(origin, ups + 1) === locationAbove(path, ups + 1)) return true;
   const depth = movedFrom?.depth ?? 0;
   // Every way out of a renamed directory ends where it did.
-  const isRenamed = placeAbove(origin, depth + 1) === placeAbove(path, depth + 1);
-  if (isRenamed && rights?.mayReadAll(placeAbove(path, depth))) return true;
-  const [before, after] = [destinationOf(origin, target), destinationOf(path, target)];
+  const isRenamed = locationAbove(origin, depth + 1) === locationAbove(path, depth + 1);
+  if (isRenamed && rights?.mayReadAll(locationAbove(path, depth))) return true;
+  const before = destinationOf(origin, target);
+  const after = destinationOf(path, target);
   if ("problem" in before || "problem" in after) return false;
   return before.path === after.path || (after.ups < depth && rights?.mayReadAll(after.path) === true);
 }
 
 /** What lies so many names above `path`. Above the root of the volume that is a row of `..`. */
-function placeAbove(path: string, count: number): string {
+function locationAbove(path: string, count: number): string {
   const names = path.split("/");
   return count <= names.length ? names.slice(0, names.length - count).join("/") : "../".repeat(count - names.length);
 }
@@ -100,7 +101,7 @@ export async function checkLink(
 }
 
 /** Where the link at `path` ends, whose text leads to `destination`. Undefined if the links on the way do not tell. */
-export async function endOf(volume: Volume, path: FilePath, destination: FilePath): Promise<FilePath | undefined> {
+export async function linkEndOf(volume: Volume, path: FilePath, destination: FilePath): Promise<FilePath | undefined> {
   const end = await follow(volume, path, destination, destinationOf);
   return "path" in end ? end.path : undefined;
 }
@@ -113,23 +114,23 @@ async function follow(
   judge: (link: FilePath, target: Uint8Array) => Destination,
 ): Promise<{ readonly path: FilePath } | { readonly problem: string }> {
   const passed = new Set<FilePath>();
-  let place = destination;
+  let location = destination;
   // A circle leads nowhere.
-  while (!passed.has(place)) {
-    if (passed.add(place).size > HOPS_MAX) return { problem: `leads through more than ${HOPS_MAX} links` };
-    const met = await firstLinkIn(volume, place, path);
+  while (!passed.has(location)) {
+    if (passed.add(location).size > HOPS_MAX) return { problem: `leads through more than ${HOPS_MAX} links` };
+    const met = await firstLinkIn(volume, location, path);
     if (!met) break;
     const next = judge(met.name, met.target);
     if ("problem" in next) return { problem: "is, or leads through, a link that only an administrator may make" };
-    place = (next.path + place.slice(met.name.length)) as FilePath;
-    if (problemOfPath(place)) return { problem: "leads through links to a path that is not valid" };
+    location = (next.path + location.slice(met.name.length)) as FilePath;
+    if (problemOfPath(location)) return { problem: "leads through links to a path that is not valid" };
   }
-  return { path: place };
+  return { path: location };
 }
 
 /** Undefined also when the way comes to `own` first, the link that is being made. */
-async function firstLinkIn(volume: Volume, place: FilePath, own: FilePath) {
-  for (const name of [...ancestorsOf(place).reverse(), place]) {
+async function firstLinkIn(volume: Volume, location: FilePath, own: FilePath) {
+  for (const name of [...ancestorsOf(location).reverse(), location]) {
     if (name === own) break;
     const target = await linkAt(volume, name);
     if (target) return { name, target };

@@ -8,7 +8,7 @@ import { type EntryType, ignoreNotPlain, unless, type Volume } from "../../volum
 import type { ContentRules } from "../content-rules/content-rules.js";
 import type { Asker } from "../content-rules/parsers.js";
 import type { PathRules } from "../content-rules/path-rules.js";
-import { destinationOf, endOf, linkAt } from "./link-rule.js";
+import { destinationOf, linkAt, linkEndOf } from "./link-rule.js";
 
 const PARALLEL = 4;
 
@@ -36,7 +36,7 @@ export class LinkedContents {
     if (names.length === 0) return;
     const destination = destinationOf(path, target);
     const first = "path" in destination ? destination.path : undefined;
-    const end = first && (await endOf(volume, path, first));
+    const end = first && (await linkEndOf(volume, path, first));
     const type = end && (await peekAnew(volume, end).catch(ignoreNotPlain))?.type;
     try {
       rules.checkLink(shown, first, type === "file");

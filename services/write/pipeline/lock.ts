@@ -1,6 +1,6 @@
 import { LockEndedError } from "../../errors/index.js";
 import type { Announcer } from "../../index/feed/announcer.js";
-import type { Index, Known } from "../../index/redis/index.js";
+import type { Index, LookUpResult } from "../../index/redis/index.js";
 import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-locks.js";
 import { endedUnder } from "../../locks/client-locks/ended.js";
 import type { Leases } from "../../locks/leases/leases.js";
@@ -11,7 +11,7 @@ import { ownedId } from "../../model/owned-id.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
-import { Rider } from "./group.js";
+import { GroupFollower } from "./group.js";
 import type { Grouping, Turn } from "./grouping.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -34,7 +34,7 @@ export class Lock {
   }
 
   /** A change that waits may join a group instead, as a rider or as its carrier. */
-  runOrJoin(plan: Plan): Promise<LockedOperation | Rider> {
+  runOrJoin(plan: Plan): Promise<LockedOperation | GroupFollower> {
     // The wait for the index holds no lease, which could not be renewed meanwhile.
     const { operation } = plan;
     const locking = acrossMove(operation.lockWaitMs, operation.signal, (waitMs) => this.attempt(plan, waitMs));
@@ -48,30 +48,30 @@ export class Lock {
     if (!(error instanceof LockEndedError) || !operation.isRepeatable || !path) throw error;
     const earlier = (await this.outcomes.find(operation, path))?.operation;
     if (!earlier) throw error;
-    const lease = borrowed({ lost: new AbortController().signal, assertHeld: () => undefined });
+    const lease = unowned({ lost: new AbortController().signal, assertHeld: () => undefined });
     const known = Promise.resolve({ earlier, heads: new Map() });
     return new LockedOperation(plan, lease, this.begin(operation), known, true, undefined);
   }
 
-  private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation | Rider> {
+  private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation | GroupFollower> {
     const { operation } = plan;
-    let early: Promise<Known> | undefined;
+    let early: Promise<LookUpResult> | undefined;
     const onAsking = (): void => {
       early = this.ask(operation);
     };
     const turn = operation.standing
-      ? { lease: borrowed(operation.standing) }
+      ? { lease: unowned(operation.standing) }
       : await this.grouping.turnOf(operation, this.acquire(operation, waitMs, onAsking), this.lookUp.bind(this));
-    if (turn instanceof Rider) return turn;
+    if (turn instanceof GroupFollower) return turn;
     const { lease, group }: Turn = turn;
     try {
       // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
       // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
-      const looking = early && !lease.hasWaited && !lease.isKept ? early : this.lookUp(operation, lease);
+      const lookingUp = early && !lease.hasWaited && !lease.isKept ? early : this.lookUp(operation, lease);
       // A missing index refuses the change before it touches the volume. Only with a kept lease, which takes no round
       // trip, the change goes on while Redis answers, unless the last look-up failed.
-      const known = lease.isKept && !this.index.isInDoubt ? undefined : await looking;
-      return new LockedOperation(plan, lease, this.begin(operation), looking, known?.earlier !== undefined, group);
+      const known = lease.isKept && !this.index.isInDoubt ? undefined : await lookingUp;
+      return new LockedOperation(plan, lease, this.begin(operation), lookingUp, known?.earlier !== undefined, group);
     } catch (error) {
       lease.release();
       group?.failed(error);
@@ -108,28 +108,28 @@ export class Lock {
    * Asks the index for the request id and the last indexed operations of the paths. It need not be asked when the
    * request id is certainly new and the lease knows the last operation of the path.
    */
-  private lookUp(operation: Operation, { lastOperation }: OperationLease): Promise<Known> {
+  private lookUp(operation: Operation, { lastOperation }: OperationLease): Promise<LookUpResult> {
     const only = (operation.intents[0] ?? operation.checks[0])?.path;
     if (only && lastOperation && (!operation.isRepeatable || this.index.recent.isNew(operation.requestId)))
       return Promise.resolve({ earlier: undefined, heads: new Map([[only, lastOperation]]) });
     return this.ask(operation);
   }
 
-  private ask(operation: Operation): Promise<Known> {
+  private ask(operation: Operation): Promise<LookUpResult> {
     const { identity, requestId, intents, checks, isRepeatable, lockWaitMs, signal } = operation;
     const paths = [...intents, ...checks].map(({ path }) => path);
     // Redis learns of a commit after its caller, which may have used the same request id for other paths since.
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
     const asked = this.index.lookUp(ownedId(identity, requestId), paths, { msMax: lockWaitMs, signal });
-    const looking = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
+    const lookingUp = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
     // The stage that awaits the answer reports a failure.
-    looking.catch(() => undefined);
-    return looking;
+    lookingUp.catch(() => undefined);
+    return lookingUp;
   }
 }
 
 /** A lease that the caller holds over several operations, and releases itself. */
-const borrowed = ({ lost, assertHeld }: Lease): OperationLease => ({
+const unowned = ({ lost, assertHeld }: Lease): OperationLease => ({
   lost,
   assertHeld,
   waitedMs: 0,

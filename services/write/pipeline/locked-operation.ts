@@ -1,5 +1,5 @@
 import type { Announcement } from "../../index/feed/announcement.js";
-import type { Known } from "../../index/redis/index.js";
+import type { LookUpResult } from "../../index/redis/index.js";
 import type { HeldLease } from "../../locks/leases/leases.js";
 import { Emitter } from "../../model/emitter.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
@@ -29,7 +29,7 @@ export class LockedOperation implements AsyncDisposable {
     private readonly lease: OperationLease,
     readonly attempt: Attempt,
     /** The index's answer: an earlier operation with this request id, and the last indexed operation of each path. */
-    readonly known: Promise<Known>,
+    readonly known: Promise<LookUpResult>,
     /** Whether that answer has come, and names an earlier operation. */
     readonly isRepeated: boolean,
     /** Set when the operation carries other changes of its path. */

@@ -7,7 +7,7 @@ import { linkLeaf } from "../../storage/protocol/names.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
 import { type BackupLimits, inlineBytesOf } from "./backup.js";
 import type { PathBase } from "./base.js";
-import { type Lending, replacedBy } from "./lending.js";
+import { type DeltaPlanner, replacedBy } from "./delta-planner.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { StagedFile } from "./staged.js";
 
@@ -16,7 +16,7 @@ export class Moving {
   constructor(
     private readonly volume: Volume,
     private readonly store: Store,
-    private readonly lending: Lending,
+    private readonly deltaPlanner: DeltaPlanner,
     private readonly limits: Pick<BackupLimits, "inlineBytesMax" | "recordBytesMax">,
   ) {}
 
@@ -79,8 +79,8 @@ export class Moving {
       throw error;
     }
     if (isSmall) return { inline: Buffer.concat(chunks) };
-    const { own, loan } = (await this.lending.of(operation.id, source, base, bases, undefined)) ?? {};
+    const { own, delta } = (await this.deltaPlanner.of(operation.id, source, base, bases, undefined)) ?? {};
     const of = { operation: operation.id, path: base.intent.path, revision: base.revision + 1 };
-    return own && loan && { own, loan, of };
+    return own && delta && { own, delta, of };
   }
 }

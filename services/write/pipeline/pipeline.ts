@@ -7,7 +7,7 @@ import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { completingLeaseWaits } from "../../volume/kernel-lease.js";
 import type { Base } from "./base.js";
-import { Rider } from "./group.js";
+import { GroupFollower } from "./group.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import type { Prepared } from "./prepare.js";
@@ -17,7 +17,7 @@ import type { Verified } from "./verify.js";
 /** The stages. Each takes the results of the stages before it, so that none of them can be left out. */
 export interface Stages {
   validate(operation: Operation): Promise<Plan>;
-  lock(plan: Plan): Promise<LockedOperation | Rider>;
+  lock(plan: Plan): Promise<LockedOperation | GroupFollower>;
   prepare(plan: Plan, locked: LockedOperation): Promise<Prepared>;
   backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base>;
   execute(locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged>;
@@ -36,7 +36,7 @@ async function run(operation: Operation, on: Stages, stage: Stage): Promise<Rece
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   const turn = await stage("lock", () => on.lock(plan).catch(untouched));
   // To a rider, all stages of its carrier are its stage `commit`.
-  if (turn instanceof Rider) return await stage("commit", () => turn.receipt);
+  if (turn instanceof GroupFollower) return await stage("commit", () => turn.receipt);
   await using locked = turn;
   const changing = change(plan, locked, on, stage);
   return await (locked.group ? locked.group.carriedBy(changing, locked) : changing);
@@ -94,7 +94,7 @@ export class Pipeline {
     // A large operation counts as half of the limit at most. So others can run beside it, and it can start beside them.
     const paths = Math.min(operation.intents.length + operation.checks.length, this.paths.share);
     // All restores together keep to a quarter of the limit, so they leave their callers' shares alone.
-    using _place = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
+    using _slot = this.paths.take(operation.isRestore ? OWN_WORK : permitOf(operation), paths);
     this.operations += 1;
     const timings: StageTiming[] = [];
     const stage = observedStages(this.observer, operation, timings);

@@ -1,7 +1,7 @@
 import { type Content, sameBytes } from "../../model/content.js";
 import { hasOnlyModeAndOwner, sameOwner } from "../../model/file-metadata.js";
-import { laneCounts } from "../../storage/protocol/lane/counts.js";
-import type { Prefill } from "../../storage/protocol/lane/jobs.js";
+import { fastPathCounts } from "../../storage/protocol/fast-path/counts.js";
+import type { Prefill } from "../../storage/protocol/fast-path/jobs.js";
 import { volumeUser } from "../../volume/user.js";
 import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
 
@@ -45,7 +45,7 @@ export class Prefilled {
   /** Makes the file empty and the service's own again. To set extended attributes needs the right to write. */
   async discard(): Promise<void> {
     if (!this.prefill) return;
-    laneCounts.wrongPrefills += 1;
+    fastPathCounts.wrongPrefills += 1;
     await this.handle.truncate(0);
     await this.handle.setAttributes({ mode: 0o600, owner: volumeUser(), mtimeNs: this.prefill.mtimeNs });
   }

@@ -3,9 +3,9 @@ import { hasOnlyModeAndOwner } from "../../model/file-metadata.js";
 import type { Intent } from "../../model/operation-request.js";
 import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
+import { LIKELY_MODE } from "../../storage/protocol/fast-path/enter.js";
+import { FAST_PATH_BYTES_MAX, FAST_PATH_PATHS_MAX, type Prefill } from "../../storage/protocol/fast-path/jobs.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
-import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
-import { LANE_BYTES_MAX, LANE_PATHS_MAX, type Prefill } from "../../storage/protocol/lane/jobs.js";
 import type { Volume } from "../../volume/volume.js";
 
 const NOTHING = new Uint8Array();
@@ -28,7 +28,7 @@ export class Prefills {
 
   async of(intents: readonly Intent[], timeMs: number): Promise<(Prefill | undefined)[]> {
     // On a network volume each call is a trip anyway.
-    if (this.volume.kind === "network" || intents.length > LANE_PATHS_MAX) return [];
+    if (this.volume.kind === "network" || intents.length > FAST_PATH_PATHS_MAX) return [];
     const prefills: (Prefill | undefined)[] = [];
     const nowNs = BigInt(timeMs) * 1_000_000n;
     try {
@@ -44,7 +44,7 @@ export class Prefills {
     nowNs: bigint,
   ): Promise<Prefill | undefined> {
     if (xattrs || mtimeNs === "keep") return undefined;
-    const bytesMax = Math.min(LANE_BYTES_MAX, this.inlineBytesMax);
+    const bytesMax = Math.min(FAST_PATH_BYTES_MAX, this.inlineBytesMax);
     let like: Content | undefined;
     let bytes: Uint8Array | undefined;
     if (source?.from === "revision" && source.sizeBytes <= bytesMax) {

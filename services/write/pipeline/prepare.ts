@@ -2,7 +2,7 @@ import { type ClientLocks, namesLocks } from "../../locks/client-locks/client-lo
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
-import { type Look, takesPrefill } from "../../storage/protocol/lane/jobs.js";
+import { type PathProbe, takesPrefill } from "../../storage/protocol/fast-path/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -14,7 +14,7 @@ export interface PreparedPath {
   /** The staged file, which may hold a prefill; undefined where no file is made. */
   readonly file: Prefilled | undefined;
   /** The live path as it was once all batons were taken; undefined where the lane did not get that far. */
-  readonly look: Omit<Look, "filled"> | undefined;
+  readonly probe: Omit<PathProbe, "filled"> | undefined;
 }
 
 /** Result of `prepare`: the staged name exists, and the operation owns the batons of all its paths. */
@@ -22,7 +22,7 @@ export interface Prepared {
   /** By index of the intent. */
   readonly paths: readonly PreparedPath[];
   /** True if the operation was still staged after the looks. Then no rival had published at their paths. */
-  readonly areLooksProven: boolean;
+  readonly areProbesProven: boolean;
 }
 
 /**
@@ -38,7 +38,7 @@ export class Prepare {
 
   async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
     // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
-    if (locked.isRepeated) return { paths: [], areLooksProven: false };
+    if (locked.isRepeated) return { paths: [], areProbesProven: false };
     const { intents, checks } = operation;
     const prefills = await this.prefills.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
     // The stage `backup` reports a failure of the index.
@@ -47,24 +47,25 @@ export class Prepare {
         ({ heads }) => heads.get(path),
         () => undefined,
       );
-    const { files, looks, isStillStaged } = await locked.attempt
+    const { files, probes, isStillStaged } = await locked.attempt
       .enter(locked, prefills, indexed)
       .catch((error: unknown) => {
         // The operation that cannot be finished may be the first run of this request (I5).
         const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
         throw isOwn ? new EarlierOutcome(error.record) : error;
       });
-    for (const { live } of looks) locked.held.use(live);
+    for (const { live } of probes) locked.held.use(live);
     // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
     // operation, before it can publish (I3).
     locked.assertHeld();
     if (namesLocks(operation))
       await this.clientLocks.assertInForce(operation, intents[0]?.path ?? checks[0]?.path ?? "");
     const paths = intents.map((_, part): PreparedPath => {
-      const [handle, look] = [files[part], looks[part]];
-      const prefill = look && takesPrefill(look) ? prefills[part] : undefined;
-      return { file: handle && new Prefilled(handle, prefill, look?.filled), look };
+      const handle = files[part];
+      const probe = probes[part];
+      const prefill = probe && takesPrefill(probe) ? prefills[part] : undefined;
+      return { file: handle && new Prefilled(handle, prefill, probe?.filled), probe };
     });
-    return { paths, areLooksProven: isStillStaged };
+    return { paths, areProbesProven: isStillStaged };
   }
 }

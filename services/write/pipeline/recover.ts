@@ -6,7 +6,7 @@ import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import type { Waiting } from "../../storage/protocol/waiting.js";
+import type { WaitingOperations } from "../../storage/protocol/waiting.js";
 import { DurabilityError, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -24,7 +24,7 @@ export class Recover {
   constructor(
     private readonly volume: Volume,
     private readonly store: Store,
-    private readonly waiting: Waiting,
+    private readonly waiting: WaitingOperations,
     private readonly onError: (error: unknown) => void,
     /** Called when an operation is finished whose receipt said that it was not published. */
     private readonly onPublished: (operation: OperationId) => void,

@@ -3,18 +3,18 @@ import type { Check, Intent, Precondition, Source } from "../../model/operation-
 
 /**
  * Digests all that a request asks for. A request id that comes again with another digest was used for something else
- * (I5). Intents and checks must be sorted by path. `asked` replaces both (see `Wanted`).
+ * (I5). Intents and checks must be sorted by path. `asked` replaces both (see `Submission`).
  */
 export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
-  const looked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
-  const essence = asked ?? [...intents.filter(({ isParent }) => !isParent).map(essenceOf), ...looked];
-  return hash("sha256", JSON.stringify(essence), "buffer");
+  const checked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
+  const canonical = asked ?? [...intents.filter(({ isParent }) => !isParent).map(canonicalFormOf), ...checked];
+  return hash("sha256", JSON.stringify(canonical), "buffer");
 }
 
 const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? null, ifRevision ?? null];
 
 /** What a request asks of one path, as JSON. Its form must not change: a retry may reach a newer version. */
-function essenceOf({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }: Intent): unknown {
+function canonicalFormOf({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }: Intent): unknown {
   const plain = [path, kind, source ? contentOf(source) : null, mode ?? null, ...conditions(precondition)];
   if (mtimeNs === undefined && !xattrs && !createOnly) return plain;
   const set = Object.entries(xattrs?.set ?? {}).map(([name, value]) => [name, digest(value)]);

@@ -183,7 +183,8 @@ export class FilePermissions {
 
   /** What an existing directory has. Throws if the service may not change that: after the commit it would be too late. */
   async ofExisting(path: FilePath): Promise<NewDirectory> {
-    const [stat, rights] = [await this.volume.peek(path), await this.volume.rights(path)];
+    const stat = await this.volume.peek(path);
+    const rights = await this.volume.rights(path);
     if (!stat || !rights) throw new PathNotFoundError({ path });
     await this.volume.giveRights(path, stat.mode, rights);
     return { mode: stat.mode, rights };

@@ -64,7 +64,7 @@ export class Validate {
     } catch (error) {
       const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
       if (obstacle instanceof PathNotPlainError) {
-        if (isLastStage || !(await this.batons.look(path))) throw obstacle;
+        if (isLastStage || !(await this.batons.probe(path))) throw obstacle;
         return;
       }
       if (codeOf(error) !== "ENOENT") throw error;
@@ -80,8 +80,8 @@ export function dryRunOptionsOf(intent: Intent, operation: Operation): DryRunOpt
   const { source } = intent;
   const isRevision = source?.from === "revision";
   const comesBack = operation.intents.length === 1 && (operation.isRestore || isRevision);
-  const comeback = comesBack ? { sizeBytes: isRevision ? source.sizeBytes : 0 } : undefined;
-  return { isGuarded: isGuarded(intent, operation), comeback };
+  const restoredEntry = comesBack ? { sizeBytes: isRevision ? source.sizeBytes : 0 } : undefined;
+  return { isGuarded: isGuarded(intent, operation), restoredEntry };
 }
 
 /** These kinds treat a path as a whole. All others would be expected to change the file that a link leads to. */

@@ -10,7 +10,7 @@ import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { connect } from "../../support/world.js";
-import { plant } from "../engine/scene.js";
+import { plant } from "../engine/fixture.js";
 
 const FILES = 120;
 

@@ -4,15 +4,15 @@ import fs from "node:fs";
 import { test } from "node:test";
 import { Fingerprints, fingerprintOf } from "../../../services/model/fingerprints.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { historyOf, SCANNERS } from "../engine/scene.js";
-import { alarmScene, DAY_MS } from "./scene.js";
+import { historyOf, SCANNERS } from "../engine/fixture.js";
+import { alarmFixture, DAY_MS } from "./fixture.js";
 
 const write = (range: string, text: string): string => `for n in {${range}}; do echo ${text} $n > $n; done`;
 const FILL = write("1..100", "good work");
 const stop = { onEstimate: () => Promise.reject(new Error("stopped")) };
 
 test("alarms", async (t) => {
-  const { root, core, alarms, lookout, clock, shell, capture, alarmsOf, contentIn } = await alarmScene(t, 20);
+  const { root, core, alarms, captureGuard, clock, shell, capture, alarmsOf, contentIn } = await alarmFixture(t, 20);
   const countsOf = async (tree: string) => (await alarmsOf(tree)).map((each) => [each.deleted, each.rewritten]);
   const goodText = async (tree: string, file: string) =>
     `${await contentIn((await alarmsOf(tree)).at(-1)!.snapshot, `${tree}/${file}`)}`.trim();
@@ -24,7 +24,7 @@ test("alarms", async (t) => {
     assert.deepEqual([await countsOf("first"), (await historyOf(core, "first/31")).length], [[[30, 30]], 1]);
     const before = await alarmsOf("first");
     await assert.rejects(capture("first", "touch other", stop), /stopped/);
-    await lookout.judge({ tree: "" });
+    await captureGuard.judge({ tree: "" });
     assert.deepEqual([await alarmsOf("first"), await alarmsOf("")], [before, []]);
     await alarms.close(before[0]!.id);
     await capture("first");
@@ -124,7 +124,7 @@ test("alarms", async (t) => {
     shell(".safefile/captures/losses", "truncate -s -3 *");
     shell("cheap", "rm *");
     const reads = t.mock.method(core.heads, "headAt");
-    await lookout.judge({ tree: "cheap" as FilePath });
+    await captureGuard.judge({ tree: "cheap" as FilePath });
     assert.deepEqual([await countsOf("cheap"), reads.mock.callCount()], [[[95, 0]], 0]);
   });
 
@@ -142,7 +142,7 @@ test("alarms", async (t) => {
 });
 
 test("the first ten and the last ten open alarms of a tree stay", async (t) => {
-  const { capture, alarmsOf } = await alarmScene(t, 1);
+  const { capture, alarmsOf } = await alarmFixture(t, 1);
   const ids: string[] = [];
   for (let round = 0; round < 21; round++) {
     await capture("tree", `echo work > ${round}`);
@@ -157,7 +157,7 @@ test("the first ten and the last ten open alarms of a tree stay", async (t) => {
 
 for (const [how, options] of SCANNERS)
   test(`large files and links that keep their bytes are no loss, ${how}`, async (t) => {
-    const { capture, alarmsOf } = await alarmScene(t, 1, options);
+    const { capture, alarmsOf } = await alarmFixture(t, 1, options);
     await capture("tree", "seq 300000 > a; seq 2 300000 > b; ln -s a link");
     await capture("tree", "echo more >> a; mv b c; touch c; ln -sf a link");
     assert.deepEqual(await alarmsOf("tree"), []);

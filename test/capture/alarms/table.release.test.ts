@@ -8,8 +8,8 @@ import { createCipheriv, randomBytes } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { plant } from "../engine/scene.js";
-import { alarmScene, DAY_MS } from "./scene.js";
+import { plant } from "../engine/fixture.js";
+import { alarmFixture, DAY_MS } from "./fixture.js";
 
 const PROJECT = path.resolve(import.meta.dirname, "../../../..");
 const GIT = "git -C src --git-dir=$PWD.git --work-tree=. -c user.name=test -c user.email=test@example.org";
@@ -146,7 +146,7 @@ const ACCIDENTS: Record<string, Row> = {
 };
 
 test("work and accidents", { timeout: 600_000 }, async (t) => {
-  const { root, clock, capture, alarmsOf, contentIn } = await alarmScene(t, 100);
+  const { root, clock, capture, alarmsOf, contentIn } = await alarmFixture(t, 100);
   const share = shareOf();
   const manual = fs.readFileSync(`${PROJECT}/docs/protect.md`, "utf8");
   for (const [index, [name, row]] of Object.entries({ ...WORK, ...ACCIDENTS }).entries())

@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { byBytes, type FilePath } from "../../../services/model/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { setXattr } from "../../../services/volume/native.js";
-import { isCold, retire } from "../../history/cold/scene.js";
+import { isCold, retire } from "../../history/cold/fixture.js";
 import { ioError, World } from "../../support/core.js";
-import { all, bytesOf, capture, headOf, historyOf, packsIn, plant, SCANNERS, settle, statusOf } from "./scene.js";
+import { all, bytesOf, capture, headOf, historyOf, packsIn, plant, SCANNERS, settle, statusOf } from "./fixture.js";
 
 async function tag(file: string, value: string): Promise<void> {
   const fd = fs.openSync(file, "r");

@@ -9,7 +9,7 @@ import type { FilePath } from "../../../services/model/path.js";
 import { scannerOf } from "../../../services/volume/scan/call-scanner.js";
 import { policy, prune } from "../../history/kept.js";
 import { type Core, type Tamper, World } from "../../support/core.js";
-import { all, bytesOf, capture, headOf, plant, settle, statusOf } from "./scene.js";
+import { all, bytesOf, capture, headOf, plant, settle, statusOf } from "./fixture.js";
 
 /** Only single calls can be watched. Each look behind the caches comes before or after a read. */
 const between = (act: () => void) => ({
@@ -58,20 +58,22 @@ for (let n = 0; n < 5e6; n++) fs.appendFileSync(file, "x");`;
 test("the threads of a local volume read a file that grows, too", async (t) => {
   const world = await World.start(t);
   const core = await world.core({ isUnwrapped: true });
-  const [log, sizeBytes] = [path.join(world.root, "log"), 8 * 1024 * 1024];
+  const log = path.join(world.root, "log");
+  const sizeBytes = 8 * 1024 * 1024;
   plant(world.root, { log: Buffer.alloc(sizeBytes, "x") });
   const worker = new Worker(APPENDING, { eval: true, workerData: log });
   world.cleanup.defer(() => worker.terminate());
   while (fs.statSync(log).size === sizeBytes) await settle(world.root);
   const wanted = { path: "log" as FilePath, bytesMax: 2 * sizeBytes, digestAt: -1, sizeBytes, hasHistory: false };
-  const [looked] = await scannerOf(core.volume).look([wanted], 0n);
+  const [looked] = await scannerOf(core.volume).probe([wanted], 0n);
   assert(looked?.is === "entry" && Buffer.alloc(looked.stat.sizeBytes, "x").equals(looked.bytes!));
 });
 
 test("a file that keeps changing is stored with a mark, and displaces no steady revision", async (t) => {
   const world = await World.start(t);
   const file = path.join(world.root, "db");
-  let [isBusy, writes] = [false, 0];
+  let isBusy = false;
+  let writes = 0;
   const core = await world.core(
     between(() => {
       if (!isBusy) return;

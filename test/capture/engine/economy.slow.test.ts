@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { test } from "node:test";
 import { type Tamper, World } from "../../support/core.js";
-import { capture, historyOf, plant, settle, statusOf } from "./scene.js";
+import { capture, historyOf, plant, settle, statusOf } from "./fixture.js";
 
 test("a capture takes what its estimate has found, and records no state that the service has replaced since", async (t) => {
   const world = await World.start(t);
@@ -26,7 +26,9 @@ test("on a network volume, a capture asks for no directory once for each of its 
   const world = await World.start(t);
   const files = Array.from({ length: 60 }, (_, at) => [`a/b/c/${at}`, `${at}`]);
   plant(world.root, Object.fromEntries(files));
-  let [calls, underWay, underWayMax] = [0, 0, 0];
+  let calls = 0;
+  let underWay = 0;
+  let underWayMax = 0;
   const counted = <T>(call: Promise<T>): Promise<T> => {
     calls += 1;
     return call;
@@ -48,7 +50,8 @@ test("on a network volume, a capture asks for no directory once for each of its 
 
 test("a short capture does not wait long for a pack that a living replica has left", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(), await world.core()];
+  const core = await world.core();
+  const other = await world.core();
   await core.history.upgrade();
   await other.write("own", "1");
   plant(world.root, { fresh: "1" });

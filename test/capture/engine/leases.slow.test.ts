@@ -4,7 +4,7 @@ import { leaseTrees } from "../../../services/locks/leases/tree-lease.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { until } from "../../locks/leases/servers.js";
 import { World } from "../../support/core.js";
-import { capture, plant } from "./scene.js";
+import { capture, plant } from "./fixture.js";
 
 test("a capture waits for a call that has leased a changed path, however slow, but not for a job", async (t) => {
   const world = await World.start(t);

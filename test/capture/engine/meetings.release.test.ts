@@ -16,9 +16,9 @@ import { Cleanup } from "../../support/cleanup.js";
 import { World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
-import { checkWhole, deploy, prepare } from "../../trees/course.js";
-import { assertClean } from "../../trees/scene.js";
-import { all, capture, plant, statusOf } from "./scene.js";
+import { assertClean } from "../../trees/fixture.js";
+import { checkWhole, deploy, prepare } from "../../trees/scenario.js";
+import { all, capture, plant, statusOf } from "./fixture.js";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -105,7 +105,8 @@ test("a capture does not take the old files of a committed large transaction for
   // The timers of replicas do not keep a process alive.
   using _alive = setInterval(() => undefined, 1000);
   using site = new Simulated(3);
-  const [reached, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const reached = Promise.withResolvers<void>();
+  const resumed = Promise.withResolvers<void>();
   const isPublication = (call: string, at: string) => at.startsWith("www") && /^(rename|unlink|link)$/.test(call);
   let isDeploying = false;
   const writer = await site.start({

@@ -7,10 +7,10 @@ import { Worker } from "node:worker_threads";
 import { BlockKind } from "../../../services/history/packs/block.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { scannerOf } from "../../../services/volume/scan/call-scanner.js";
-import { retire } from "../../history/cold/scene.js";
+import { retire } from "../../history/cold/fixture.js";
 import { pretendReboot } from "../../storage/recovery/copy.js";
 import { type Core, ioError, startCore, type Tamper, toWrite, World } from "../../support/core.js";
-import { bytesOf, capture, historyOf, packsIn, plant, SCANNERS, statusOf } from "./scene.js";
+import { bytesOf, capture, historyOf, packsIn, plant, SCANNERS, statusOf } from "./fixture.js";
 
 /** Calls `act` whenever a capture begins a pack, and counts the files that it reads. */
 function atPack(act: () => Promise<unknown>): Tamper & { readonly reads: string[] } {
@@ -122,7 +122,8 @@ test("a file that another program keeps appending to is captured as it was when 
 
 test("a replica that has not seen the pack of a capture finds its records", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(), await world.core()];
+  const core = await world.core();
+  const other = await world.core();
   plant(world.root, { file: "1" });
   await capture(core);
   await core.write("file", "2");
@@ -193,7 +194,7 @@ test("watchers hear of few captured changes one by one, of many by a gap, and of
   plant(world.root, { few: "3" });
   t.mock.method(core.index, "apply", () => Promise.reject(new Error("Redis is away")), { times: 1 });
   await assert.rejects(capture(core));
-  assert.deepEqual([await heard(), await core.index.untold.all()], [["gap"], []]);
+  assert.deepEqual([await heard(), await core.index.pendingNotifications.all()], [["gap"], []]);
   await core.rebuild.run();
   await core.write("few", "4");
   assert.deepEqual(await historyOf(core, "few"), ["EXTERNAL 1", "EXTERNAL 2", "EXTERNAL 3", "WRITE 4"]);
@@ -224,7 +225,7 @@ for (const [how, options] of SCANNERS)
     const wanted = { path: "file" as FilePath, bytesMax: sizeBytes, digestAt: -1, sizeBytes, hasHistory: false };
     const letters = new Set<number>();
     while (letters.size < 15) {
-      const [looked] = await scanner.look([wanted], BigInt(Date.now() - 100) * 1_000_000n);
+      const [looked] = await scanner.probe([wanted], BigInt(Date.now() - 100) * 1_000_000n);
       // On a busy machine a read needs longer pauses.
       stop[1] = looked?.is === "changing" ? Math.ceil(1.2 * stop[1]! + 1) : stop[1]! >> 1;
       if (looked?.is === "changing") continue;

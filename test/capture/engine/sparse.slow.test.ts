@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { test } from "node:test";
 import { World } from "../../support/core.js";
-import { bytesOf, capture, settle } from "./scene.js";
+import { bytesOf, capture, settle } from "./fixture.js";
 
 const readBytes = (): number => Number(/rchar: (\d+)/.exec(fs.readFileSync("/proc/self/io", "utf8"))![1]);
 

@@ -6,7 +6,7 @@ import type { Engine } from "../../../services/replica/engine.js";
 import { atEachStep, type Site, type Work } from "../../history/each-step.js";
 import { failure } from "../../sim/fake-disk.js";
 import { toWrite } from "../../support/core.js";
-import { capture, historyOf } from "./scene.js";
+import { capture, historyOf } from "./fixture.js";
 
 const FAILS = "the volume fails";
 const LONG = "long ".repeat(100);
@@ -20,8 +20,8 @@ async function write({ submit }: Engine, path: string, text: string): Promise<vo
 }
 
 async function textAt({ volume }: Engine, path: string): Promise<string | undefined> {
-  const glance = await volume.glance(path as FilePath, 1024);
-  return glance && Buffer.from(glance.bytes).toString();
+  const found = await volume.statAndRead(path as FilePath, 1024);
+  return found && Buffer.from(found.bytes).toString();
 }
 
 const WORK: Work = {

@@ -32,7 +32,8 @@ const cleanup = new Cleanup();
 const directory = await tempDir(cleanup);
 const network = await Network.start(directory);
 const credentials = new Credentials(directory);
-const [first, second] = [new Generation(cleanup, "First"), new Generation(cleanup, "Second")];
+const first = new Generation(cleanup, "First");
+const second = new Generation(cleanup, "Second");
 credentials.trust(first);
 await credentials.show(first);
 const { volume, hosts, password, start } = await startSite(cleanup, network, credentials);
@@ -40,7 +41,8 @@ const CONTROL = "sent as plain text";
 /** What HTTP/2, Redis and the calls would show without TLS. */
 const capture = await Capture.start(cleanup, [CONTROL, "PRI * HTTP/2.0", "safefile:", password, "rotation/"]);
 const replicas = [await start(hosts[0]), await start(hosts[1])];
-const [a, b] = [`${hosts[0].ip}:${PORT}`, `${hosts[1].ip}:${PORT}`];
+const a = `${hosts[0].ip}:${PORT}`;
+const b = `${hosts[1].ip}:${PORT}`;
 const tls = { ca: credentials.file("ca.pem"), serverName: SERVER_NAME };
 const clients = languages()
   .filter(({ missing }) => missing === undefined)

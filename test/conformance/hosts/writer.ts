@@ -34,9 +34,9 @@ export class Writer {
   /** Asserts that each append was made once, under the client's identity, and that the watch has told of each. */
   async check(volume: string): Promise<void> {
     assert.equal(await readFile(path.join(volume, this.path), "utf8"), "x".repeat(this.rounds), this.path);
-    const told = await this.call("watchNext", { handle: this.path, changes: this.rounds });
+    const reported = await this.call("watchNext", { handle: this.path, changes: this.rounds });
     assert.deepEqual(this.failures, []);
-    const events = told?.events as { change?: { revision: { revision: string; identity: string } } }[];
+    const events = reported?.events as { change?: { revision: { revision: string; identity: string } } }[];
     assert.deepEqual(
       events.flatMap(({ change }) => (change ? `${change.revision.revision} ${change.revision.identity}` : [])),
       Array.from({ length: this.rounds }, (_, at) => `${at + 1} ${this.identity}`),

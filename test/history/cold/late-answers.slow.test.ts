@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/path.js";
-import { write } from "../course.js";
 import { Site } from "../each-step.js";
 import { keptOf } from "../kept.js";
+import { write } from "../scenario.js";
 
 for (const format of [1, 2])
   test(`the upgrade from format ${format} succeeds, whichever reply to a rename or link is lost`, async () => {
@@ -27,7 +27,8 @@ for (const format of [1, 2])
 test("I3: a replica is declared dead before it has flushed a token, and the baton is retired meanwhile", async () => {
   using _alive = setInterval(() => undefined, 1000);
   using site = new Site(3);
-  const [reached, woken] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const reached = Promise.withResolvers<void>();
+  const woken = Promise.withResolvers<void>();
   let isRaising = false;
   const late = await site.start({
     turn: async (call, at) => {

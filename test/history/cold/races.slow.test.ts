@@ -12,7 +12,7 @@ import { type Core, ioError, refusal, type Tamper, World } from "../../support/c
 import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
 import { keptOf, textOf } from "../kept.js";
-import { batonFiles, batonOf, isCold, put, retire, Stop } from "./scene.js";
+import { batonFiles, batonOf, isCold, put, retire, Stop } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
@@ -73,7 +73,8 @@ for (const [moment, call] of [
       [call]: (real: Record<string, (...rest: unknown[]) => unknown>, ...rest: unknown[]) =>
         stop.pass().then(() => real[call]?.(...rest)),
     };
-    const [core, slow] = [await world.core({ config }), await world.core({ tamper })];
+    const core = await world.core({ config });
+    const slow = await world.core({ tamper });
     stop.isArmed = true;
     const raising = raise(slow);
     await stop.untilReached();
@@ -85,7 +86,8 @@ for (const [moment, call] of [
 
 test("I3: a writer that froze with an old head cannot take a later blank baton", async () => {
   const world = await newWorld();
-  const [core, slow] = [await world.core({ config }), await world.core()];
+  const core = await world.core({ config });
+  const slow = await world.core();
   const stop = new Stop();
   stop.isArmed = true;
   const raising = raise(slow, () => stop.pass());
@@ -111,7 +113,8 @@ test("I3: a writer whose manifest and index are behind builds on the newest head
 
 test("I1: a reader whose manifest is behind finds the newest head", async () => {
   const world = await newWorld();
-  const [core, behind] = [await world.core({ config }), await world.core()];
+  const core = await world.core({ config });
+  const behind = await world.core();
   const { operation } = await put(core, "a", 1);
   await retireBehind(core, behind);
   assert.equal((await batonOf(behind, "a"))?.last, operation, "an old head");
@@ -156,7 +159,8 @@ test("I5: the gate lets a barrier wait for earlier changes, and for no later one
 test("I1: a writer makes another replica's manifest durable before it builds on it", async () => {
   const world = await newWorld();
   const calls: string[] = [];
-  const [core, writer] = [await world.core({ config }), await world.core({ config, tamper: noting(calls) })];
+  const core = await world.core({ config });
+  const writer = await world.core({ config, tamper: noting(calls) });
   await put(core, "a", 1);
   await retire(core, writer);
   calls.length = 0;
@@ -167,7 +171,8 @@ test("I1: a writer makes another replica's manifest durable before it builds on 
 test("I1: retirement makes another replica's manifest durable before it removes a baton", async () => {
   const world = await newWorld();
   const calls: string[] = [];
-  const [core, packer] = [await world.core({ config, tamper: noting(calls) }), await world.core({ config })];
+  const core = await world.core({ config, tamper: noting(calls) });
+  const packer = await world.core({ config });
   await put(core, "a", 1);
   await retireOnly(core);
   await packer.history.compact();
@@ -197,7 +202,8 @@ test("I3: a replica that was declared dead, and wakes after the upgrade, gives n
   const volume = await PosixVolume.open(world.root, "local", assert.fail as () => never);
   await openFormat(volume, 2);
   await volume.close();
-  const [core, frozen] = [await world.core({ config }), await world.core({ config })];
+  const core = await world.core({ config });
+  const frozen = await world.core({ config });
   await put(core, "a", 1);
   await core.survivor.end(frozen.incarnation.id);
   await core.history.upgrade();
@@ -215,7 +221,8 @@ test("what comes while the upgrade lists the old batons is packed before the pau
   await put(core, "a", 1);
   const { format2 } = core.batons;
   const { barrier } = core.history;
-  const [allIn, begin] = [format2.allIn.bind(format2), barrier.begin.bind(barrier)];
+  const allIn = format2.allIn.bind(format2);
+  const begin = barrier.begin.bind(barrier);
   const listing = async (directory: string) => {
     await put(core, "a", 2);
     return await allIn(directory);

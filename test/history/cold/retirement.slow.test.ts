@@ -10,7 +10,7 @@ import { Cleanup } from "../../support/cleanup.js";
 import { type Core, ioError, refusal, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
 import { keptOf, textOf } from "../kept.js";
-import { batonFiles, batonOf, isCold, put, retire, Stop } from "./scene.js";
+import { batonFiles, batonOf, isCold, put, retire, Stop } from "./fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
@@ -74,7 +74,8 @@ test("I3: fencing tokens grow across retirements, also of a path that was never 
 
 test("I1: no baton goes before every replica has noted the barrier, and one that has moved since stays", async () => {
   const world = await newWorld();
-  const [core, other] = [await world.core({ config: NO_KEPT_LEASES }), await world.core({ config: NO_KEPT_LEASES })];
+  const core = await world.core({ config: NO_KEPT_LEASES });
+  const other = await world.core({ config: NO_KEPT_LEASES });
   await put(core, "a", 1);
   await put(core, "b", 1);
   await core.history.compact();
@@ -133,7 +134,8 @@ test("I3: a writer that found a path cold, and wakes after it was changed and re
 
 test("a baton that a dead replica took, and never recorded, is retired", async () => {
   const world = await newWorld();
-  const [core, dead] = [await world.core(), await world.core()];
+  const core = await world.core();
+  const dead = await world.core();
   await put(core, "a", 1);
   const owner = dead.incarnation.nextOperation();
   await dead.batons.take(
@@ -181,7 +183,7 @@ const FINDERS: Record<string, (core: Core) => Promise<unknown>> = {
   "a lock": (core) => tokenOf(core, "a"),
   compaction: (core) => core.history.compact(),
   "a rebuild of the index": (core) => core.rebuild.run(),
-  verification: async (core) => assert.deepEqual(await core.lostBatons.mend(), ["a"]),
+  verification: async (core) => assert.deepEqual(await core.lostBatons.repair(), ["a"]),
 };
 
 for (const [name, find] of Object.entries(FINDERS))
@@ -216,7 +218,8 @@ test("the heads of cold paths are read together", async () => {
 
 test("a replica that holds a barrier for long is named, and retirement goes on when it has noted one", async () => {
   const world = await newWorld();
-  const [core, silent] = [await world.core({ deadMs: 0 }), await world.core()];
+  const core = await world.core({ deadMs: 0 });
+  const silent = await world.core();
   await put(core, "a", 1);
   await core.history.compact();
   assert.deepEqual(core.logged, []);

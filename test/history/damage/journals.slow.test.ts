@@ -11,9 +11,9 @@ import { Spill } from "../../../services/volume/spill/spill.js";
 import { flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
 import { prune, textOf, upTo } from "../kept.js";
-import { flipRecord, liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
+import { fixtures, flipRecord, liveOf, logOf, loseIndex, write } from "./fixture.js";
 
-const scene = scenes();
+const fixture = fixtures();
 const A = "a" as FilePath;
 
 /** Revisions 1 and 2 of `a` in the first segment, 3 and 4 in the second, and so on. Returns the segments. */
@@ -36,7 +36,7 @@ const SEGMENT_DAMAGES: Record<string, [damage: (segments: string[]) => void, log
 
 for (const [what, [damage, log]] of Object.entries(SEGMENT_DAMAGES))
   test(`I18: ${what} in a journal costs its revisions, and a survivor, the index and compaction go on`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     damage(await inSegments(root, writer, 3));
     await loseIndex(writer);
     const core = await start();
@@ -61,7 +61,7 @@ const CHECKPOINT_DAMAGES: Record<string, (file: string, older: Buffer) => unknow
 
 for (const [what, damage] of Object.entries(CHECKPOINT_DAMAGES))
   test(`I18: a final checkpoint that is ${what} costs nothing, and stops no compaction`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     await inSegments(root, writer, 1);
     const file = `${root}/.safefile/checkpoints/${writer.incarnation.id}`;
     const older = readFileSync(file);
@@ -79,7 +79,7 @@ const foundTexts = (root: string): string[] =>
     .sort();
 
 test("I18: the object of a lost record is kept for a person", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const [, segment] = await inSegments(root, writer, 3);
   rmSync(segment!);
   const core = await start();
@@ -89,7 +89,7 @@ test("I18: the object of a lost record is kept for a person", async (t) => {
 });
 
 test("I19: the object of a lost record is kept, although a cache still has that record", async (t) => {
-  const { root, writer } = await scene(t);
+  const { root, writer } = await fixture(t);
   rmSync((await inSegments(root, writer, 3))[1]!);
   await writer.history.compact();
   assert.deepEqual(foundTexts(root), [textOf("a", 3)]);
@@ -103,7 +103,7 @@ for (const [teller, format] of [
   ["nothing", 3],
 ] as const)
   test(`I19: objects behind a crashed replica's checkpoint, if ${teller} tells of a loss (format ${format})`, async (t) => {
-    const { root, writer, start } = await scene(t, { format });
+    const { root, writer, start } = await fixture(t, { format });
     const [segment = ""] = await inSegments(root, writer, 1);
     const { offset } = writer.writer.end;
     const isLost = teller !== "nothing";
@@ -131,7 +131,7 @@ for (const [hasIndex, log] of [
   [false, "1 2 ?3 4 5=6 x6"],
 ] as const)
   test(`I18: a file whose newest records are lost is read, replaced and deleted, ${hasIndex ? "with" : "without"} the index`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     rmSync((await inSegments(root, writer, 2))[1]!);
     if (!hasIndex) await loseIndex(writer);
     const core = await start();
@@ -148,7 +148,7 @@ for (const [hasIndex, log] of [
   });
 
 test("I18: retirement keeps the baton that alone tells of a lost head, also between packed records", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   await write(writer, "a", [1, 2]);
   await write(writer, "b", [1]);
   flipRecord(root, "a", 2);
@@ -162,7 +162,7 @@ test("I18: retirement keeps the baton that alone tells of a lost head, also betw
 
 test("I18: a stopped change does not take the place of a lost one", async (t) => {
   let isRefused = false;
-  const { root, writer, start } = await scene(t, {
+  const { root, writer, start } = await fixture(t, {
     tamper: {
       rename: (real, from, to) =>
         isRefused && to.at.endsWith("/a") ? Promise.reject(ioError("EACCES")) : real.rename(from, to),
@@ -178,7 +178,7 @@ test("I18: a stopped change does not take the place of a lost one", async (t) =>
 });
 
 test("I18: a point in time at which a file may have had a lost revision is not answered with an older one", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const times: number[] = [];
   for (const revision of upTo(3)) times.push((await writer.write("a", textOf("a", revision))).record?.timeMs ?? 0);
   flipRecord(root, "a", 2);
@@ -189,7 +189,7 @@ test("I18: a point in time at which a file may have had a lost revision is not a
 });
 
 test("I18: an export names the file whose revision is lost, and takes the others", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   for (const path of ["a", "b"]) await write(writer, path, [1, 2]);
   const timeMs = (await writer.revisions.find("b" as FilePath, 2)).timeMs;
   for (const path of ["a", "b"]) await write(writer, path, [3]);
@@ -210,7 +210,7 @@ test("I18: an export names the file whose revision is lost, and takes the others
 });
 
 test("I18: a journal that cannot be read for the moment is no loss", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const [, segment] = await inSegments(root, writer, 2);
   let isFailing = false;
   const core = await start({
@@ -228,7 +228,7 @@ test("I18: a journal that cannot be read for the moment is no loss", async (t) =
 });
 
 test("I18: a replay after a power cut keeps the revisions around lost ones, and the live files", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   await write(writer, "a", upTo(6));
   await write(writer, "b", [1, 2]);
   await write(writer, "c", [1]);
@@ -247,7 +247,7 @@ test("I18: a replay after a power cut keeps the revisions around lost ones, and 
 });
 
 test("I18: the files of a committed transaction whose record is lost are kept, and its paths are free", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   for (const path of ["a", "b"]) await write(writer, path, [1]);
   const dying = await start({
     tamper: {

@@ -11,10 +11,10 @@ import type { FilePath } from "../../../services/model/path.js";
 import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal } from "../../support/core.js";
 import { policy, prune, textOf, upTo } from "../kept.js";
-import { listOf } from "../packs/shelf.js";
-import { liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
+import { listOf } from "../packs/fixture.js";
+import { fixtures, liveOf, logOf, loseIndex, write } from "./fixture.js";
 
-const scene = scenes();
+const fixture = fixtures();
 
 /** Where the parts of a pack lie. */
 type Layout = Record<"contents" | "revisions" | "receipts" | "parity", number>;
@@ -29,7 +29,8 @@ async function packed(root: string, writer: Core): Promise<{ file: string; at: L
   const pack = (await writer.history.manifests.current()).manifest.packs[1]!;
   const opened = await writer.history.packs.file(pack);
   const first = (kind: BlockKind) => opened.blocksOf(kind)[0]!.offset;
-  const [contents, revisions] = [first(BlockKind.contents), first(BlockKind.revisions)];
+  const contents = first(BlockKind.contents);
+  const revisions = first(BlockKind.revisions);
   const at = { contents, revisions, receipts: first(BlockKind.receipts), parity: first(BlockKind.parity) };
   return { file: `${root}/.safefile/history/packs/${pack.name}`, at };
 }
@@ -47,7 +48,7 @@ const HARMLESS: Record<string, Damage> = {
 
 for (const [what, damage] of Object.entries(HARMLESS))
   test(`I18: ${what} of a pack costs nothing, and verify writes the pack again`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     const { file, at } = await packed(root, writer);
     damage(file, at);
     await loseIndex(writer);
@@ -72,7 +73,7 @@ const COSTLY: Record<string, Damage> = {
 
 for (const [what, damage] of Object.entries(COSTLY))
   test(`I18: ${what} costs its revisions, their numbers stay taken, and retention goes on`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     const { file, at } = await packed(root, writer);
     damage(file, at);
     await loseIndex(writer);
@@ -90,7 +91,7 @@ for (const [what, damage] of Object.entries(COSTLY))
   });
 
 test("I18: a pack that is put back counts again, also under later revisions", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const { file } = await packed(root, writer);
   const backup = readFileSync(file);
   rmSync(file);
@@ -102,7 +103,7 @@ test("I18: a pack that is put back counts again, also under later revisions", as
 });
 
 test("I18: a table of revisions without sound parity is made again from receipts and contents", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const { file, at } = await packed(root, writer);
   for (const offset of [at.revisions, at.parity]) flip(file, offset + 20);
   const core = await start();
@@ -112,7 +113,7 @@ test("I18: a table of revisions without sound parity is made again from receipts
 });
 
 test("I18: retention gets past damaged contents, and saves those that a live file has", async (t) => {
-  const { root, writer, start } = await scene(t);
+  const { root, writer, start } = await fixture(t);
   const { file, at } = await packed(root, writer);
   flip(file, at.contents + 20);
   const core = await start();
@@ -123,7 +124,7 @@ test("I18: retention gets past damaged contents, and saves those that a live fil
 });
 
 test("I18: where the object of a file's newest revision is lost, a change and a compaction keep the live bytes", async (t) => {
-  const { root, writer } = await scene(t);
+  const { root, writer } = await fixture(t);
   for (const path of ["a", "b"]) await write(writer, path, [1]);
   for (const object of stored(root, "objects/*/*")) rmSync(object);
   await writer.write("a", textOf("a", 3), "", { ifRevision: 1 });
@@ -133,7 +134,7 @@ test("I18: where the object of a file's newest revision is lost, a change and a 
 
 for (const code of ["EIO", "ESTALE"])
   test(`I18: a pack that answers ${code} is no loss`, async (t) => {
-    const { root, writer, start } = await scene(t);
+    const { root, writer, start } = await fixture(t);
     const { file } = await packed(root, writer);
     let isFailing = false;
     const fails = (name: { at: string }) => isFailing && name.at.endsWith(file.slice(file.lastIndexOf("/")));
@@ -152,7 +153,7 @@ for (const code of ["EIO", "ESTALE"])
   });
 
 test("I18: no flipped bit in an encrypted pack with several blocks of revisions costs a record", async (t) => {
-  const { root, writer } = await scene(t);
+  const { root, writer } = await fixture(t);
   await write(writer, "a", [2]);
   const { record, change } = (await writer.revisions.head("a" as FilePath))!;
   const keys = parseKeys("ab".repeat(32));

@@ -71,7 +71,8 @@ async function write(core: Core): Promise<void> {
 test("I19: a copy takes keys of its own, and a volume that is moved or mounted again keeps them", async (t) => {
   const { world, open, serve, copy } = await start(t);
   const { core, id } = await serve(world.root);
-  const [one, other] = [await serve(await copy()), await serve(await copy())];
+  const one = await serve(await copy());
+  const other = await serve(await copy());
   assert.equal(new Set([id, one.id, other.id]).size, 3);
   assert.equal((await openFormat(one.core.volume)).volumeId, one.id);
   const moved = join(await tempVolume(world.cleanup), "moved");
@@ -115,7 +116,8 @@ test("I19: a volume that is set back in place leaves the keys of its future", as
   const { world, open, serve, copy } = await start(t);
   const { core, space, id } = await serve(world.root);
   await write(core);
-  const [backup, control] = [await copy(), join(world.root, ".safefile")];
+  const backup = await copy();
+  const control = join(world.root, ".safefile");
   await write(core);
   for (const name of await readdir(control)) await rm(join(control, name), { recursive: true });
   await cp(join(backup, ".safefile"), control, { recursive: true });
@@ -129,7 +131,8 @@ test("I19: of two snapshots that start at once, one gives way", async (t) => {
   const first = await open(world.root, same);
   const root = await copy();
   const second = await open(root, same);
-  const [one, other] = [await world.core(), await world.on(root).core()];
+  const one = await world.core();
+  const other = await world.on(root).core();
   assert.equal(await first.claim(one.index, one.incarnation.id), undefined);
   assert.match((await second.claim(other.index, other.incarnation.id)) ?? "", /another copy/);
   assert.notEqual((await open(root, same)).volumeId, first.volumeId);

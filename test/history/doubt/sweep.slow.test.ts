@@ -12,8 +12,8 @@ import { Site } from "../../integrity/repair/site.js";
 import { stored } from "../../integrity/verify/store.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
+import { Edits } from "../deltas/edits.js";
 import { INLINE, keptOf, policy, prune, textOf, upTo } from "../kept.js";
-import { Edits } from "../loans/edits.js";
 import { Quota } from "../quota.js";
 
 async function start(t: TestContext, options: CoreOptions = {}) {

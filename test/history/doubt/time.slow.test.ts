@@ -56,15 +56,16 @@ test("I19: a month without a replica holds expiry back until an administrator ag
   clock.aheadMs = HOUR_MS / 2;
   assert.equal((await open({ bootId: "after a restart" })).time.heldMs, 0);
   clock.aheadMs = MONTH_MS;
-  const [one, other] = [await open({ bootId: "later" }), await open({ bootId: "later" })];
+  const one = await open({ bootId: "later" });
+  const other = await open({ bootId: "later" });
   assert.equal(await removedBy(one, { dryRun: true, trustsClock: true }), 2);
   assert.deepEqual([await removedBy(one), monthsHeld(one), monthsHeld(other)], [0, 1, 1]);
   assert.equal(await removedBy(one, { trustsClock: true }), 2);
   assert.deepEqual(await keptOf(one, "a"), [3, 4]);
-  await other.time.look();
+  await other.time.check();
   assert.deepEqual([other.time.heldMs, (await open({ bootId: "later" })).time.heldMs], [0, 0]);
   clock.aheadMs = 3 * MONTH_MS;
-  await other.time.look();
+  await other.time.check();
   assert.equal(monthsHeld(other), 2, "the agreement covers no later jump");
 });
 
@@ -98,6 +99,6 @@ test("I19: Redis expires no request id before the trusted time", async (t) => {
     return (await core.index.lookUp(ownedId("", requestId), [])).earlier !== undefined;
   };
   assert.equal(await isKnown("unheld"), false);
-  await core.index.roll.trust(Date.now() - MONTH_MS);
+  await core.index.membership.trust(Date.now() - MONTH_MS);
   assert.equal(await isKnown("held"), true);
 });

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
 import { ioError, type Tamper, World } from "../../support/core.js";
-import { Edits } from "../loans/edits.js";
-import { FAST, filesWith, purge } from "./scene.js";
+import { Edits } from "../deltas/edits.js";
+import { FAST, filesWith, purge } from "./fixture.js";
 
 const SECRET = Buffer.from("password=correct-horse-battery");
 

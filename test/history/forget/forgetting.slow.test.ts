@@ -11,10 +11,10 @@ import { pathHash } from "../../../services/model/path.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { Site } from "../../integrity/repair/site.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
-import { put, retire, Stop } from "../cold/scene.js";
+import { put, retire, Stop } from "../cold/fixture.js";
+import { at, contentOf, Edits, readOf } from "../deltas/edits.js";
 import { assertHeads, assertTidy, keptOf, policy, prune, read, textOf, upTo } from "../kept.js";
-import { at, contentOf, Edits, readOf } from "../loans/edits.js";
-import { FAST, forgetAtOnce, numbersOf } from "./scene.js";
+import { FAST, forgetAtOnce, numbersOf } from "./fixture.js";
 
 /** Gives a path revisions 1 to 3 in two packs, the last of them its deletion. */
 async function makeDeleted(core: Core, file: string, ...others: Core[]): Promise<void> {
@@ -30,7 +30,8 @@ async function makeDeleted(core: Core, file: string, ...others: Core[]): Promise
 
 test("a deleted path goes as its dry run says, and begins again with revision 1 at every replica", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
   for (const revision of upTo(3)) await put(core, "stays", revision);
   await makeDeleted(core, "gone", other);
   for (const file of ["pinned", "held"]) {
@@ -68,7 +69,7 @@ test("a deleted path goes as its dry run says, and begins again with revision 1 
 
   await core.history.pin(at("pinned"), 1, false);
   await core.history.release("restore");
-  await core.history.tend();
+  await core.history.runPeriodic();
   for (const file of ["pinned", "held"]) assert.deepEqual(await numbersOf(core, file), []);
   await assertHeads(core.history);
   assert.deepEqual([core.logged, other.logged, existsSync(`${world.root}/.safefile/found`)], [[], [], false]);
@@ -84,7 +85,7 @@ test("the gaps of a forgotten path go with it, and its heir at another path keep
   await edits.copy("log", "log.1");
   await core.remove("log");
   await forgetAtOnce(core);
-  await core.history.tend();
+  await core.history.runPeriodic();
   assert.deepEqual(await numbersOf(core, "log"), []);
   assert.deepEqual(await readOf(core, await contentOf(core, "log.1", 1)), Buffer.alloc(2000, "4"));
   for (const revision of upTo(3)) await put(core, "log", revision);

@@ -6,11 +6,11 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import type { Purged } from "../../../services/history/purge/purge.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
-import { put } from "../cold/scene.js";
+import { put } from "../cold/fixture.js";
+import { at, contentOf, Edits, readOf } from "../deltas/edits.js";
 import { assertHeads, keptOf, read, upTo } from "../kept.js";
-import { at, contentOf, Edits, readOf } from "../loans/edits.js";
 import { Quota } from "../quota.js";
-import { beside, FAST, filesWith, numbersOf, purge } from "./scene.js";
+import { beside, FAST, filesWith, numbersOf, purge } from "./fixture.js";
 
 const SECRET = "password=correct-horse-battery";
 const noise = (seed: string, sizeBytes: number): Buffer =>
@@ -36,7 +36,8 @@ test("a purge that finds its path forgotten speaks of a live file only if there 
 
 test("a purge forgets a deleted path while two replicas change another one in turn", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
   await core.write("secret", SECRET);
   await core.remove("secret");
   const { barrier } = core.history;
@@ -55,7 +56,8 @@ test("a purge forgets a deleted path while two replicas change another one in tu
 
 test("a purge leaves no byte in the journals of live and dead replicas, in objects or in packs", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
   await put(core, "stays", 1);
   await core.write("secrets/a", `${SECRET} 1`);
   await core.write("secrets/a", large("packed"));
@@ -90,7 +92,8 @@ test("a purge leaves no byte in the journals of live and dead replicas, in objec
 
 test("the revision right before the newest goes, also where it shares its change with one from outside", async (t) => {
   const world = await World.start(t);
-  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  const core = await world.core(FAST);
+  const other = await world.core(FAST);
   for (const text of ["first", SECRET, "last"]) await other.write("plain", text);
   await writeFile(`${world.root}/found`, `${SECRET} from outside`);
   await other.write("found", "last");

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
-import { byKey, isForgotten, keyOf, toRow } from "../../../services/history/heads/entry.js";
+import { byKey, headKeyOf, isForgotten, toRow } from "../../../services/history/heads/entry.js";
 import { HeadTables } from "../../../services/history/heads/head-tables.js";
-import { merged } from "../../../services/history/heads/merged.js";
+import { mergeSorted } from "../../../services/history/heads/merged.js";
 import { type Rows, writeTable } from "../../../services/history/heads/table-writer.js";
 import { EMPTY, type ListedTable } from "../../../services/history/manifest/manifest.js";
 import { Manifests } from "../../../services/history/manifest/manifests.js";
@@ -19,7 +19,7 @@ import { type FilePath, isWithin } from "../../../services/model/path.js";
 import { type HeadEntry, NEVER_MS } from "../../../services/storage/journal/packed.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { tampered } from "../../support/core.js";
-import { listOf, noise, shelf } from "../packs/shelf.js";
+import { listOf, noise, packFixture } from "../packs/fixture.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_HEADS_SEEDS ?? 2);
 const incarnation = ulid() as IncarnationId;
@@ -34,7 +34,7 @@ const entry = (path: string, revision: number, type: HeadEntry["type"] = "file")
 });
 
 async function start(t: TestContext) {
-  const { volume: real, directory } = await shelf(t);
+  const { volume: real, directory } = await packFixture(t);
   const counts = { opens: 0 };
   const volume = tampered(real, {
     openRead: (inner, name) => {
@@ -74,7 +74,7 @@ for (let seed = 1; seed <= SEEDS; seed++)
       heads.push(await write(rowsOf(unique.values())));
       const sources = tablesToMerge(heads);
       if (sources.length > 0) {
-        const rows = (await listOf(merged(sources.map((source) => tables.reader.scan(source))))).flat();
+        const rows = (await listOf(mergeSorted(sources.map((source) => tables.reader.scan(source))))).flat();
         heads = heads.slice(0, -sources.length);
         heads.push(await write([heads.length > 0 ? rows : rows.filter((row) => !isForgotten(row))]));
       }
@@ -103,7 +103,7 @@ test("a lookup in a large table reads one leaf, or none for an absent path, and 
   const { write, tables, counts, directory } = await start(t);
   const pathOf = (at: number) => `secret/${at % 97}/${at}` as FilePath;
   const { value } = toRow(entry("any", 1));
-  const rows = Array.from({ length: 20_000 }, (_, at) => ({ key: keyOf(pathOf(at)), value })).sort(byKey);
+  const rows = Array.from({ length: 20_000 }, (_, at) => ({ key: headKeyOf(pathOf(at)), value })).sort(byKey);
   const manifest = { ...EMPTY, heads: [await write([rows])] };
   const scanned = (await listOf(tables.reader.scan(manifest.heads[0]!))).flat();
   assert.equal(scanned.map(({ key }) => key).join(), rows.map(({ key }) => key).join());

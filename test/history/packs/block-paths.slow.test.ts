@@ -5,10 +5,10 @@ import { PackFile } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { CACHES } from "../../../services/memory/consumers.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { packOf, shelf } from "./shelf.js";
+import { packFixture, packOf } from "./fixture.js";
 
 test("a pack reads each block once at most for paths that it lacks, also when its table outgrows the cache", async (t) => {
-  const packs = new Packs((await shelf(t)).volume);
+  const packs = new Packs((await packFixture(t)).volume);
   const pathOf = (at: number) => `${at}/${"long/".repeat(700)}file` as FilePath;
   // The entry of a path and that of its change each hold the name. This makes twice what the cache takes.
   const count = Math.ceil(CACHES.packTables.limit / pathOf(0).length);

@@ -7,13 +7,13 @@ import { PackFile } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { flip } from "../../integrity/verify/store.js";
-import { digested, listOf, noise, packOf, readOf, shelf } from "./shelf.js";
+import { digested, listOf, noise, packFixture, packOf, readOf } from "./fixture.js";
 
 const FIRST = noise("first", 1_300_000);
 const SECOND = noise("second", 1_300_000);
 
 async function start(t: TestContext) {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const packs = new Packs(volume);
   const ref = await packOf(packs, { first: [FIRST], second: [SECOND] });
   const pieces = (await packs.find(ref, "first" as FilePath, { revision: 1 }))!.body as Piece[];

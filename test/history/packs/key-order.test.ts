@@ -7,9 +7,9 @@ import { BY_HASH, BY_PATH } from "../../../services/history/packs/key-order.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackDamagedError } from "../../../services/history/packs/pack.js";
 import { Packs } from "../../../services/history/packs/packs.js";
-import { sieveOf } from "../../../services/history/packs/stored-path.js";
+import { recordFilterOf } from "../../../services/history/packs/stored-path.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { listOf, packOf, readOf, shelf } from "./shelf.js";
+import { listOf, packFixture, packOf, readOf } from "./fixture.js";
 
 const SHORT = ["a", "a b", "a.txt", "a/b", "secret-name", "é", "\uffee", "😀"];
 const LONG = [225, 226, 227, 228, 255].flatMap((length) =>
@@ -20,7 +20,7 @@ const filesOf = (paths: readonly string[]) =>
 
 for (const [name, order] of Object.entries({ hash: BY_HASH, path: BY_PATH }))
   test(`a pack in ${name} order tells apart paths that begin alike`, async (t) => {
-    const packs = new Packs((await shelf(t)).volume);
+    const packs = new Packs((await packFixture(t)).volume);
     const paths = [...LONG, ...SHORT].reverse() as FilePath[];
     const ref = await packOf(packs, filesOf(paths), order);
     const stored = await listOf(packs.storedPaths(ref));
@@ -30,7 +30,7 @@ for (const [name, order] of Object.entries({ hash: BY_HASH, path: BY_PATH }))
       assert.deepEqual(await packs.ranges(ref, `${path}!` as FilePath), []);
       assert.deepEqual(packs.hints.candidates([ref], path), [ref]);
       assert.deepEqual(
-        stored.filter((each) => each.mayMatch(sieveOf([path], []))).map((each) => each.path),
+        stored.filter((each) => each.mayMatch(recordFilterOf([path], []))).map((each) => each.path),
         [path],
       );
     }
@@ -43,7 +43,7 @@ for (const [name, order] of Object.entries({ hash: BY_HASH, path: BY_PATH }))
   });
 
 test("an encrypted pack in path order shows no path, and the script reads it", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const key = "ab".repeat(32);
   fs.writeFileSync(`${directory}/key`, key);
   const { name } = await packOf(new Packs(volume, { keys: parseKeys(key) }), filesOf(["secret-name"]), BY_PATH);
@@ -56,7 +56,7 @@ test("an encrypted pack in path order shows no path, and the script reads it", a
 });
 
 test("I18: a pack in path order reads without its header or end, and no lost path counts as absent", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const packs = new Packs(volume);
   const many = Array.from({ length: 300 }, (_, at) => Buffer.from(String(at)));
   const ref = await packOf(packs, { ...filesOf(["a", "z"]), many }, BY_PATH);

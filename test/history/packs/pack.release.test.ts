@@ -17,7 +17,7 @@ import { inline, type Work } from "../../../services/history/packs/work.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { FakeDisk } from "../../sim/fake-disk.js";
 import { FakeVolume } from "../../sim/fake-volume.js";
-import { digested, listOf, newWriter, noise, packOf, readOf, recordOf, shelf } from "./shelf.js";
+import { digested, listOf, newWriter, noise, packFixture, packOf, readOf, recordOf } from "./fixture.js";
 
 const MIB = 1024 * 1024;
 const keyOf = (seed: string) => parseKeys(noise(seed, 32).toString("hex"));
@@ -36,7 +36,7 @@ test("a content larger than the memory of the writer is packed", { timeout: 900_
   for (const part of parts()) digest.update(part);
   const content = { sha256: digest.digest(), sizeBytes: mebibytes * MIB };
   const beforeKib = process.resourceUsage().maxRSS;
-  await using writer = await newWriter(new Packs((await shelf(t)).volume));
+  await using writer = await newWriter(new Packs((await packFixture(t)).volume));
   const body = await writer.addContent(content, parts);
   const changes = [{ record: recordOf("f", 1, content), body, externalBody: [] }];
   await writer.addPath({ path: "f" as FilePath, ranges: [], changes });
@@ -48,7 +48,7 @@ test("a content larger than the memory of the writer is packed", { timeout: 900_
 
 for (const keys of [[], keyOf("a")])
   test(`contents of every size read back, whole and in part, with ${keys.length} keys`, async (t) => {
-    const packs = new Packs((await shelf(t)).volume, { keys });
+    const packs = new Packs((await packFixture(t)).volume, { keys });
     const revisions = [0, 1, 65_536, 65_537, MIB / 2, 2 * MIB, 2 * MIB + 1].map((size) => noise(size, size));
     revisions.push(Buffer.alloc(MIB));
     const ref = await packOf(packs, { "ä/b c": revisions });
@@ -59,7 +59,7 @@ for (const keys of [[], keyOf("a")])
   });
 
 test("versions with insertions, and copies, cost little more than one version", async (t) => {
-  const packs = new Packs((await shelf(t)).volume);
+  const packs = new Packs((await packFixture(t)).volume);
   const versions = [noise("first", 2 * MIB)];
   for (let version = 1; version < 6; version++) {
     const before = versions.at(-1)!;
@@ -74,7 +74,7 @@ test("versions with insertions, and copies, cost little more than one version", 
 });
 
 test("a path with more revisions than a block holds is found, and damage is not taken for removal", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const packs = new Packs(volume);
   const hot = "hot" as FilePath;
   const ref = await packOf(packs, {
@@ -121,7 +121,7 @@ test("a flipped bit in any byte of a pack is noticed, on the simulated volume", 
 });
 
 test("an encrypted pack shows no content, and a missing key or a newer version is not damage", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const secret = noise("secret", 200);
   const ref = await packOf(new Packs(volume, { keys: keyOf("old") }), { salaries: [secret] });
   const bytes = readFileSync(`${directory}/${ref.name}`);
@@ -142,7 +142,7 @@ test("a key file may have a BOM, CRLF and comments, and a refusal does not quote
 });
 
 test("wrong bytes are refused, the writer goes on, and one that does not finish leaves no file", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   {
     await using writer = await newWriter(new Packs(volume));
     const bytes = noise(1, 100);
@@ -157,7 +157,7 @@ test("wrong bytes are refused, the writer goes on, and one that does not finish 
 });
 
 test("a pack is refused if a block does not read back, or if its pieces do not make up a content", async (t) => {
-  const { volume, directory } = await shelf(t);
+  const { volume, directory } = await packFixture(t);
   const bytes = noise("large", 2 * MIB);
   const swapping: Work = (name, ...values) => {
     const [raw, kind] = values;

@@ -8,7 +8,7 @@ import { Packs } from "../../../services/history/packs/packs.js";
 import { flip, stored } from "../../integrity/verify/store.js";
 import { World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
-import { noise, packOf } from "./shelf.js";
+import { noise, packOf } from "./fixture.js";
 
 test("the script reads revisions out of packs, far from the repository", async (t) => {
   const world = await World.start(t);

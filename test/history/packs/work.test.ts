@@ -15,7 +15,8 @@ test("the thread answers many jobs at once as the event loop does, and a failed 
 });
 
 test("only bytes that the caller gives up leave it", async () => {
-  const [kept, given] = [randomBytes(100_000), randomBytes(100_000)];
+  const kept = randomBytes(100_000);
+  const given = randomBytes(100_000);
   for (const bytes of [kept, giveUp(given)]) await inThread("compressChecked", bytes, 3);
   assert.deepEqual([kept.length, given.length], [100_000, 0]);
 });

@@ -15,15 +15,15 @@ const INCARNATION = ulid() as IncarnationId;
 const BACKLOG_MAX = 3;
 const BATCH_MAX = 256;
 
-interface Told {
+interface Reported {
   readonly records: readonly OperationRecord[];
   readonly watermark: Watermark | undefined;
 }
 
 /** Keeps the watermark like the script in Redis. The real script is tested with the index and in the simulation. */
-class ToldIndex {
+class RecordingIndex {
   readonly recent = new RecentRequests();
-  readonly told: Told[] = [];
+  readonly told: Reported[] = [];
   batch = 0;
   sequence = 0;
   fail: Error | undefined;
@@ -56,7 +56,7 @@ class Lines {
 const record = (name = "f"): OperationRecord => sampleRecord(ulid() as OperationId, name, 7);
 
 function start(indexGatherMs = 0) {
-  const index = new ToldIndex();
+  const index = new RecordingIndex();
   const lines = new Lines();
   const errors: unknown[] = [];
   const announcer = new Announcer(
@@ -136,8 +136,8 @@ test("changes that are committed while Redis is busy are announced together, wit
     index.told.map(({ watermark }) => watermark),
     [mark(0, 0), mark(1, 3)],
   );
-  const [told] = index.told[0]?.records[0]?.changes ?? [];
-  assert.deepEqual(told?.content?.body, { object: "" });
+  const [reported] = index.told[0]?.records[0]?.changes ?? [];
+  assert.deepEqual(reported?.content?.body, { object: "" });
 });
 
 test("changes that are committed soon after an announcement are announced together", async (t) => {

@@ -8,8 +8,8 @@ import type { FilePath } from "../../../services/model/path.js";
 import { ManagedPaths } from "../../../services/past/managed-paths.js";
 import { Outcomes } from "../../../services/read/query/outcomes.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
-import { isCold, retire } from "../../history/cold/scene.js";
-import { beside, forgetAtOnce } from "../../history/forget/scene.js";
+import { isCold, retire } from "../../history/cold/fixture.js";
+import { beside, forgetAtOnce } from "../../history/forget/fixture.js";
 import { policy, prune, upTo } from "../../history/kept.js";
 import { until } from "../../redis/groups.js";
 import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
@@ -20,7 +20,8 @@ const A = "a" as FilePath;
 async function start(t: TestContext, more: Partial<Config> = {}, options: CoreOptions = {}) {
   const world = await World.start(t);
   const config = { indexBytesMax: 0, indexGatherMs: 0, notIndexedMax: 5, recordsCachedBytesMax: 1, ...more };
-  const [one, other] = [await world.core({ ...options, config }), await world.core({ config })];
+  const one = await world.core({ ...options, config });
+  const other = await world.core({ config });
   const redis = new Redis(world.redis.url);
   world.cleanup.defer(() => redis.disconnect());
   const key = (name: string): string => `safefile:{${one.volumeId}}:${name}`;
@@ -39,7 +40,7 @@ const writeAll = (core: Core, paths: readonly string[]) => core.changeAll(paths.
 async function packAndTrim(core: Core): Promise<void> {
   await core.announced();
   await core.history.compact();
-  await core.budget.tend();
+  await core.budget.maintain();
 }
 
 async function managed({ index, tails, revisions }: Core, tree = ""): Promise<string[]> {
@@ -58,7 +59,7 @@ test("I5, I8: packed paths leave Redis, and readers, writers and repeated reques
   await retire(one, other);
   assert(await isCold(other, A));
   await write(one, "d/young", [1]);
-  await one.budget.tend();
+  await one.budget.maintain();
   assert.deepEqual(await inRedis(), ["d/young"]);
   assert.equal((await redis.keys(key("f:*"))).length, 1);
   assert.equal(await one.index.isReady(), true);
@@ -76,9 +77,9 @@ test("I5, I8: packed paths leave Redis, and readers, writers and repeated reques
   const before = await other.index.changes.end();
   await write(other, A, upTo(20, 13));
   assert.equal(await other.index.indexedRevision(A), 20);
-  const told = await other.index.changes.after(before!, 100);
+  const reported = await other.index.changes.after(before!, 100);
   assert.deepEqual(
-    told?.hints.map(({ revision }) => revision),
+    reported?.hints.map(({ revision }) => revision),
     upTo(20, 13),
     "watchers hear of new revisions only",
   );
@@ -93,18 +94,20 @@ test("I5: a request that was packed before Redis heard of it is made once, and w
   const before = await other.index.changes.end();
   const held = Promise.withResolvers<void>();
   const apply = one.index.apply.bind(one.index);
-  t.mock.method(one.index, "apply", (...told: Parameters<typeof apply>) => held.promise.then(() => apply(...told)));
+  t.mock.method(one.index, "apply", (...reported: Parameters<typeof apply>) =>
+    held.promise.then(() => apply(...reported)),
+  );
   try {
     for (const revision of upTo(3)) await one.write(A, String(revision), `a-${revision}`);
     await one.history.compact();
     assert((await other.write(A, "1", "a-1")).replayed);
-    await other.budget.tend();
+    await other.budget.maintain();
     assert.deepEqual(await inRedis(), [A]);
   } finally {
     held.resolve();
   }
   await one.announced();
-  await other.budget.tend();
+  await other.budget.maintain();
   assert.deepEqual(await inRedis(), []);
   assert.deepEqual(
     (await other.index.changes.after(before!, 100))?.hints.map(({ revision }) => revision),
@@ -135,7 +138,7 @@ test("the oldest go first, the budget is what Redis really uses, and the newest 
   await one.rebuild.runIfMissing();
   assert.deepEqual(await inRedis(), []);
   assert.equal((await managed(one)).length, 300);
-  for (const _refillThenTrim of [1, 2]) await one.budget.tend();
+  for (const _refillThenTrim of [1, 2]) await one.budget.maintain();
   await assertNewestAreIn();
 });
 
@@ -155,7 +158,8 @@ test("I5: after a loss of Redis, changes go on once the journals and the recent 
   await redis.del((await redis.keys("*")).filter((key) => !key.includes(":lock:")));
 
   const { packs } = other.history;
-  const [paths, receipts] = [t.mock.method(packs, "paths"), t.mock.method(packs, "receipts")];
+  const paths = t.mock.method(packs, "paths");
+  const receipts = t.mock.method(packs, "receipts");
   await other.rebuild.runIfMissing();
   assert.equal((await managed(other)).length, 21);
   for (const revision of [1, 8, 9]) assert((await other.write(A, String(revision), `a-${revision}`)).replayed);
@@ -172,10 +176,10 @@ test("expired request ids and dropped paths leave Redis, and a log at rest shrin
   await one.index.apply(heads.map(({ path }) => ({ ...record!, changes: [{ ...record!.changes[0]!, path }] })));
   await one.index.drop(heads);
   await until("the request ids have gone", async () => {
-    await one.budget.tend();
+    await one.budget.maintain();
     return (await redis.keys(key("requests:*"))).length === 0;
   });
-  await one.budget.tend();
+  await one.budget.maintain();
   assert.deepEqual([await redis.zcard(key("paths")), await redis.zcard(key("ages"))], [2, 2]);
   assert.equal((await redis.keys(key("f:*"))).length, 2);
   for (const name of ["paths", "ages"]) assert(Number(await redis.memory("USAGE", key(name))) < 2_000, name);
@@ -192,12 +196,12 @@ test("forgotten paths that have come back to Redis go, and do not keep younger e
   await retire(one, other);
   await forgetAtOnce(one);
   await beside([other], prune(one));
-  assert.deepEqual([await inRedis(), await one.batons.look("forgotten" as FilePath)], [[], undefined]);
+  assert.deepEqual([await inRedis(), await one.batons.probe("forgotten" as FilePath)], [[], undefined]);
   await write(one, A, [1]);
   await one.history.compact();
   await write(one, "young", [1]);
   await one.index.reapply([record!]); // as a refill does that has begun to read the old pack
-  await one.budget.tend();
+  await one.budget.maintain();
   assert.deepEqual(await inRedis(), ["young"]);
 
   await one.index.reapply([record!]);
@@ -243,17 +247,17 @@ test("I5: an index from before the upgrade is built anew, once, and is bounded f
   await write(one, A, upTo(8));
   await until("the volume has format 3", async () => {
     const noting = setInterval(() => other.history.barrier.note().catch(t.diagnostic.bind(t)), 20);
-    await one.history.tend().finally(() => clearInterval(noting));
+    await one.history.runPeriodic().finally(() => clearInterval(noting));
     return one.journals.packed.allows("boundedIndex");
   });
   assert((await other.write(A, "2", "a-2")).replayed);
-  await one.budget.tend();
+  await one.budget.maintain();
   await until("the index is bounded", async () => {
     const { built, sizeBytes } = await one.index.bounds.state();
     return built && sizeBytes !== undefined;
   });
   const { built } = await one.index.bounds.state();
-  await one.budget.tend();
+  await one.budget.maintain();
   assert.equal((await one.index.bounds.state()).built, built);
   assert.deepEqual(await inRedis(), []);
   assert((await other.write(A, "1", "a-1")).replayed);

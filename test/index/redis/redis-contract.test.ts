@@ -6,7 +6,7 @@ import { Leases } from "../../../services/locks/leases/leases.js";
 import type { IncarnationId, OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
-import { wish } from "../../locks/leases/wish.js";
+import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { FakeRedis, FakeRedisClient } from "../../sim/fake-redis.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
@@ -131,11 +131,11 @@ async function check(t: TestContext, url: string, connect: Connect): Promise<voi
   });
   const [one, two] = leases as [Leases, Leases];
   await Promise.all([one.voting(), two.voting()]);
-  const first = await one.acquire(wish("a"));
-  await assert.rejects(two.acquire(wish("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
-  const other = await two.acquire(wish("b"));
+  const first = await one.acquire(leaseRequest("a"));
+  await assert.rejects(two.acquire(leaseRequest("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+  const other = await two.acquire(leaseRequest("b"));
   other.release();
-  const waiting = two.acquire(wish("a"));
+  const waiting = two.acquire(leaseRequest("a"));
   first.release();
   (await waiting).release();
 }

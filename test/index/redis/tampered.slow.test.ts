@@ -42,7 +42,8 @@ test("I8: with wrong heads and revisions in Redis no wrong content is served and
     assert(packed);
     return packed;
   };
-  const [first, second] = [await entry(1), await entry(2)];
+  const first = await entry(1);
+  const second = await entry(2);
   const lies: Record<string, () => Promise<unknown>> = {
     "an older head": () => redis.hset(key, "h", `1 ${operations[0]}`),
     "the head of another path": () => redis.hset(key, "h", `${REVISIONS} ${other}`),

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { Aftermath } from "./aftermath.js";
 import { ACCIDENTS, DAMAGES, filesOf, isDirectory, isKnown, KINDS } from "./damages.js";
+import { PostRepairCheck } from "./post-repair-check.js";
 import { storeOf } from "./site.js";
 import type { Template } from "./template.js";
 
@@ -62,7 +62,7 @@ export async function runCase(template: Template, { name, hasRedis, damage }: Ca
   damage();
   const isSame = String([...storeOf(template.site.root)]) === String([...template.store]);
   if (isSame && name.includes(": ") && !name.includes("/")) return false;
-  const aftermath = new Aftermath(template);
+  const aftermath = new PostRepairCheck(template);
   await aftermath.startUnrepaired();
   await aftermath.repairAndCheck();
   return true;

@@ -8,7 +8,7 @@ import { Redis as RedisClient } from "ioredis";
 import { refOf } from "../../../services/history/packs/pack-file.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
-import { listOf, noise } from "../../history/packs/shelf.js";
+import { listOf, noise } from "../../history/packs/fixture.js";
 import { until } from "../../locks/leases/servers.js";
 import type { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
@@ -40,7 +40,7 @@ export class Template {
   /** The newest fencing token of each of `LOCKED`. */
   readonly tokens = new Map<string, bigint>();
   store = new Map<string, string>();
-  private readonly lenders = new Map<Revision, Revision>();
+  private readonly deltaBases = new Map<Revision, Revision>();
   private keys: [key: Buffer, ttlMs: number, value: Buffer][] = [];
 
   private constructor(
@@ -148,10 +148,10 @@ export class Template {
 
   /** Its revision borrows from the one before. */
   private async append(client: SafefileClient, name: string): Promise<void> {
-    const lender = this.revisions.findLast((each) => each.path === name) as Revision;
+    const deltaBase = this.revisions.findLast((each) => each.path === name) as Revision;
     const { result } = await client.append(name, Buffer.from("more"));
-    this.note(name, result, Buffer.concat([lender.bytes as Buffer, Buffer.from("more")]));
-    this.lenders.set(this.revisions.at(-1) as Revision, lender);
+    this.note(name, result, Buffer.concat([deltaBase.bytes as Buffer, Buffer.from("more")]));
+    this.deltaBases.set(this.revisions.at(-1) as Revision, deltaBase);
   }
 
   private async fillHot(client: SafefileClient): Promise<void> {
@@ -208,6 +208,6 @@ export class Template {
       files.push(...names.filter((name) => name.startsWith(`journal/${incarnation}/`)));
       files.push(...names.filter((name) => name.startsWith("objects/") && name.includes(`${operation}.`)));
     }
-    for (const [borrower, lender] of this.lenders) borrower.files.push(...lender.files);
+    for (const [dependent, deltaBase] of this.deltaBases) dependent.files.push(...deltaBase.files);
   }
 }

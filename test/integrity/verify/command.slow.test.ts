@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { IncidentKind, type SafefileClient } from "@safefile/client";
-import { listOf, noise } from "../../history/packs/shelf.js";
+import { listOf, noise } from "../../history/packs/fixture.js";
 import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile } from "../../support/cli.js";
@@ -53,7 +53,8 @@ test("a verification that was stopped goes on in another replica, with its earli
   const [object] = stored(volume, "objects/*/*");
   const sound = flip(object!, 9);
   // At this rate the live files take 13 s. Each has one byte, so the count of bytes shows when they are reached.
-  let [isFound, bytes] = [false, 0n];
+  let isFound = false;
+  let bytes = 0n;
   for await (const { event } of client.verifyStore({ bytesPerSecond: 500_000 })) {
     isFound ||= event.case === "finding";
     if (event.case !== "progress" || !isFound) continue;

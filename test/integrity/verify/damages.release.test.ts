@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { RecordedContents } from "../../../services/history/loans/revision-contents.js";
+import { RecordedContents } from "../../../services/history/deltas/revision-contents.js";
 import { Archive } from "../../../services/history/store/archive.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
@@ -11,8 +11,8 @@ import { frameBytesAt } from "../../../services/storage/journal/frame.js";
 import { Journals } from "../../../services/storage/journal/journals.js";
 import { ContentCorruptError, Store } from "../../../services/storage/objects/store.js";
 import { Heads, isDamage } from "../../../services/storage/protocol/heads.js";
-import { listOf, noise } from "../../history/packs/shelf.js";
-import { Dice } from "../../locks/leases/dice.js";
+import { listOf, noise } from "../../history/packs/fixture.js";
+import { Rng } from "../../locks/leases/rng.js";
 import { type Core, World } from "../../support/core.js";
 import { DIRECT_READS } from "./direct-reads.js";
 import { findingsOf, SMALL, stored } from "./store.js";
@@ -57,10 +57,8 @@ async function refusedOf(
 ): Promise<number> {
   const archive = new Archive(history.manifests, history.packs.fresh());
   const journals = new Journals(volume, incarnation.id, writer, { ...SMALL, recordsCachedBytesMax: 1 }, archive);
-  const [heads, store] = [
-    new Heads(volume, journals, 1, batons),
-    new Store(volume, archive, new RecordedContents(journals)),
-  ];
+  const heads = new Heads(volume, journals, 1, batons);
+  const store = new Store(volume, archive, new RecordedContents(journals));
   let refused = 0;
   for (const { path, operation, bytes } of written)
     try {
@@ -77,10 +75,8 @@ test(`${DAMAGES} damages of journals, objects and packs: each is reported, none 
   timeout: 3_600_000,
 }, async (t) => {
   const world = await World.start(t);
-  const [writer, reader] = [
-    await world.core({ config: SMALL }),
-    await world.core({ config: SMALL, tamper: DIRECT_READS }),
-  ];
+  const writer = await world.core({ config: SMALL });
+  const reader = await world.core({ config: SMALL, tamper: DIRECT_READS });
   const written: Written[] = [];
   for (let round = 0; round < 4; round++) {
     // Objects have the same size, so that only their digests tell them apart.
@@ -107,13 +103,14 @@ test(`${DAMAGES} damages of journals, objects and packs: each is reported, none 
   );
   assert.equal(targets.length, 8);
 
-  const dice = new Dice(SEED);
+  const rng = new Rng(SEED);
   let refusals = 0;
   for (let done = 0; done < DAMAGES; ) {
-    const [target, [kind, damage]] = [dice.of(targets), dice.of(Object.entries(KINDS))];
+    const target = rng.of(targets);
+    const [kind, damage] = rng.of(Object.entries(KINDS));
     const { file, from, to } = target;
-    const at = from + dice.below(to - from);
-    const changes = damage(target, at, dice.of(targets));
+    const at = from + rng.below(to - from);
+    const changes = damage(target, at, rng.of(targets));
     const after = changes[0]?.[1];
     if (after && target.bytes.subarray(from, to).equals(after.subarray(from, to))) continue;
     for (const [{ file }, bytes] of changes) bytes ? writeFileSync(file, bytes) : rmSync(file);

@@ -6,11 +6,12 @@ import { Packs } from "../../../services/history/packs/packs.js";
 import type { VerificationOptions } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
-import { noise, packOf } from "../../history/packs/shelf.js";
+import { noise, packOf } from "../../history/packs/fixture.js";
 import { ioError, refusal, type Tamper, toWrite, World } from "../../support/core.js";
 import { findingsOf, flip, revisionOf, SMALL, stored } from "./store.js";
 
-const [OLD, NEW] = [noise("old", 3000), noise("new", 3000)];
+const OLD = noise("old", 3000);
+const NEW = noise("new", 3000);
 
 /** A file `a` with two revisions. Only the second has another copy: the live file. */
 async function start(t: TestContext, tamper: Tamper = {}) {

@@ -3,7 +3,7 @@ import type { Finding } from "../../../services/integrity/verify/finding.js";
 import type { VerifyDependencies } from "../../../services/integrity/verify/scope.js";
 import { Verification, type VerificationOptions } from "../../../services/integrity/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { listOf } from "../../history/packs/shelf.js";
+import { listOf } from "../../history/packs/fixture.js";
 import type { Core } from "../../support/core.js";
 
 /** Settings with which a few kilobytes make objects, and journals are short. */

@@ -12,7 +12,7 @@ import { listAll, listServer } from "../../../services/locks/leases/view.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
-import { wish } from "../leases/wish.js";
+import { leaseRequest } from "../leases/lease-request.js";
 import { runCycles } from "./runs.js";
 
 const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
@@ -30,7 +30,7 @@ const LIMITS = {
   deadlockAfterMs: 300,
   deadlockConfirmMs: 100,
 };
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** The promise is that a cycle is broken at all. How soon is printed. */
 const FOUND_MS_MAX = 60_000;
 
@@ -63,10 +63,10 @@ async function parts(t: TestContext, replicas: number) {
   const all = Array.from({ length: replicas }, () => new Leases(urls, "circles", LIMITS, safety, () => undefined));
   const loops = all.map(async (leases, at) => {
     const deadlocks = new Deadlocks(leases, LIMITS, ({ entries }) => void found.push([...entries]));
-    await new Promise((resolve) => setTimeout(resolve, (at * LOOK_MS) / replicas));
+    await new Promise((resolve) => setTimeout(resolve, (at * POLL_MS) / replicas));
     while (!stop.signal.aborted) {
-      await deadlocks.look(stop.signal);
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await deadlocks.detect(stop.signal);
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   });
   cleanup.defer(async () => {
@@ -107,7 +107,7 @@ test(`in ${CIRCLES} deadlock cycles of 2 to 8 parties over several replicas and 
     }));
     const holds: HeldLease[] = [];
     for (const { leases, has, party } of parties)
-      holds.push(await leases.acquire(wish([has], { party, waitMs: FOUND_MS_MAX })));
+      holds.push(await leases.acquire(leaseRequest([has], { party, waitMs: FOUND_MS_MAX })));
     let victims = 0;
     const bystanders: Promise<void>[] = [];
     const fromMs = performance.now();
@@ -116,7 +116,7 @@ test(`in ${CIRCLES} deadlock cycles of 2 to 8 parties over several replicas and 
       const name = next.scope === "subtree" && random() < 0.5 ? `${next.path}/below` : next.path;
       if (!isRing && at === count - 1) return;
       try {
-        const hold = await leases.acquire(wish([exclusive(name)], { party, waitMs: FOUND_MS_MAX }));
+        const hold = await leases.acquire(leaseRequest([exclusive(name)], { party, waitMs: FOUND_MS_MAX }));
         hold.release();
       } catch (error) {
         assert(error instanceof LockDeadlockError, String(error));
@@ -133,7 +133,7 @@ test(`in ${CIRCLES} deadlock cycles of 2 to 8 parties over several replicas and 
     for (const { has } of parties.slice(0, 2))
       bystanders.push(
         pick(all)
-          .acquire(wish([{ ...has, mode: "exclusive" }], { waitMs: FOUND_MS_MAX }))
+          .acquire(leaseRequest([{ ...has, mode: "exclusive" }], { waitMs: FOUND_MS_MAX }))
           .then((hold) => hold.release()),
       );
     if (!isRing) setTimeout(() => holds.at(-1)?.release(), 700 + random() * 500);
@@ -156,12 +156,16 @@ test("the lock table lists what a majority of servers says, in pages and each re
   const { all, servers } = await parts(t, 2);
   const [leases, other] = all as [Leases, Leases];
   const holds = await Promise.all(
-    Array.from({ length: 450 }, (_, at) => leases.acquire(wish([exclusive(`many/${at}`), exclusive(`more/${at}`)]))),
+    Array.from({ length: 450 }, (_, at) =>
+      leases.acquire(leaseRequest([exclusive(`many/${at}`), exclusive(`more/${at}`)])),
+    ),
   );
-  const root = await other.acquire(wish([subtreeTarget("")], { waitMs: 0 })).catch((error: Error) => error.name);
+  const root = await other
+    .acquire(leaseRequest([subtreeTarget("")], { waitMs: 0 }))
+    .catch((error: Error) => error.name);
   assert.equal(root, "LockTimeoutError");
   // This wait fails some time after the majority is gone.
-  const wait = other.acquire(wish([subtreeTarget("")], { party: "all" })).catch(() => undefined);
+  const wait = other.acquire(leaseRequest([subtreeTarget("")], { party: "all" })).catch(() => undefined);
   const ids = (lines: readonly { entry: { id: string }; state: string }[]) => lines.map(({ entry }) => entry.id).sort();
   const lines = await untilListed(leases, 451);
   const own = holds.map(({ id }) => id as string).sort();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { type WaitGraph, waitGraph } from "../../../services/locks/deadlocks/graph.js";
-import type { State } from "../../../services/locks/leases/entry.js";
+import type { LeaseState } from "../../../services/locks/leases/entry.js";
 import type { LockRow } from "../../../services/locks/leases/server.js";
 import type { Target } from "../../../services/locks/leases/target.js";
 import { normalised } from "../../../services/locks/leases/target.js";
@@ -24,7 +24,7 @@ function target(text: string): Target {
   return { path, scope: text.endsWith("/") ? "subtree" : "path", mode: text.startsWith("+") ? "shared" : "exclusive" };
 }
 
-function line(id: string, state: State, paths: string, given: Given = {}): LockRow {
+function line(id: string, state: LeaseState, paths: string, given: Given = {}): LockRow {
   const { party = "", rank = 0, under = "", sinceMs = 0, priority = 0 } = given;
   const owner = {
     ...{ party, name: "", incarnation: "", operation: "", traceId: "", spanId: "", isClientLock: false },

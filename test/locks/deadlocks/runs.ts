@@ -12,9 +12,9 @@ import type { LeaseId } from "../../../services/model/operation.js";
 import { FakeRedis, FakeRedisClient } from "../../sim/fake-redis.js";
 import { Scheduler } from "../../sim/scheduler.js";
 import { randomFrom } from "../../storage/protocol/scheduler.js";
+import { leaseRequest } from "../leases/lease-request.js";
 import type { Listed } from "../leases/table.js";
 import { reach, stuck, type Wait, waitsOf } from "../leases/truth.js";
-import { wish } from "../leases/wish.js";
 
 const VOLUME = "circles";
 const LOCK_TABLE_SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
@@ -30,9 +30,9 @@ const LIMITS = {
   deadlockAfterMs: 300,
   deadlockConfirmMs: 100,
 };
-const LOOK_MS = 500;
+const POLL_MS = 500;
 const SAMPLE_MS = 20;
-const LOOKS_MS = 2_000;
+const POLLS_MS = 2_000;
 /** No cycle may last longer without a party that gives way. Connections stall for up to HICCUP_MS here. */
 const STUCK_MS_MAX = 4_000;
 const HICCUP_MS = 300;
@@ -116,7 +116,8 @@ class World {
   private connect(url: string): Redis {
     const server = this.servers[Number(url.slice(-1))] as FakeRedis;
     const usualMs = this.pick([1, 3, 3, 10, 40]);
-    const [there, back] = [new Way(this.random, usualMs), new Way(this.random, usualMs)];
+    const there = new Way(this.random, usualMs);
+    const back = new Way(this.random, usualMs);
     const client = FakeRedisClient.connect(server, {
       turn: () => there.pass(),
       answer: () => undefined,
@@ -163,10 +164,10 @@ class World {
 
   private async lookOut(leases: Leases): Promise<void> {
     const deadlocks = new Deadlocks(leases, LIMITS, (cycle) => this.judge(cycle));
-    await this.sleep(this.random() * LOOK_MS);
+    await this.sleep(this.random() * POLL_MS);
     while (!this.stop.signal.aborted) {
-      await deadlocks.look(this.stop.signal);
-      await this.sleep(LOOK_MS);
+      await deadlocks.detect(this.stop.signal);
+      await this.sleep(POLL_MS);
     }
   }
 
@@ -191,7 +192,7 @@ class World {
     return [...waiting, ...[...this.held.values()].map((entry): Listed => ({ entry, state: "holding" }))];
   }
 
-  private told(lines: readonly Listed[]): string {
+  private reported(lines: readonly Listed[]): string {
     return lines
       .map(({ state, entry: { id, rank, owner, targets } }) => {
         const wanted = targets.map(({ mode, scope, path }) => `${mode} ${scope} ${path}`).join(", ");
@@ -204,7 +205,7 @@ class World {
     const waits = stuck(waitsOf(this.lines()));
     const atMs = performance.now();
     this.looks.push({ atMs, waits });
-    while ((this.looks[0]?.atMs ?? atMs) < atMs - LOOKS_MS) this.looks.shift();
+    while ((this.looks[0]?.atMs ?? atMs) < atMs - POLLS_MS) this.looks.shift();
     return waits;
   }
 
@@ -222,7 +223,7 @@ class World {
     if (agoMs > AGO_MS_MAX)
       this.fail(
         new Error(
-          `${victim} gives way, and there is no circle, but ${agoMs} ms ago: ${JSON.stringify({ parties, waits })}\nthere are ${this.told(this.lines())}`,
+          `${victim} gives way, and there is no circle, but ${agoMs} ms ago: ${JSON.stringify({ parties, waits })}\nthere are ${this.reported(this.lines())}`,
         ),
       );
     if (agoMs > 0) this.raced += 1;
@@ -282,7 +283,7 @@ class World {
     this.requests += 1;
     const name = `r${this.requests}`;
     const asked = leases.acquire(
-      wish(targets, { party, priority: this.pick([0, 0, 0, -5, 3]), waitMs, signal: caller.signal }),
+      leaseRequest(targets, { party, priority: this.pick([0, 0, 0, -5, 3]), waitMs, signal: caller.signal }),
     );
     // `acquire` has just added it to the waiting requests, so it is the last one.
     const own = [...leases.waiting()].at(-1)?.entry as LockEntry;

@@ -9,10 +9,10 @@ import type { FilePath } from "../../../services/model/path.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Redis, startRedis } from "../../support/redis.js";
 import { ownClocks, stepClock } from "./clocks.js";
-import { Dice } from "./dice.js";
+import { leaseRequest } from "./lease-request.js";
 import { reasonOf } from "./reason.js";
+import { Rng } from "./rng.js";
 import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 /**
  * The longest time for which no request gets a contended lease while its holder and a majority of the lock servers work.
@@ -37,17 +37,17 @@ class Load {
   }
 
   private async work(leases: Leases, worker: number): Promise<void> {
-    const dice = new Dice(SEED * 1000 + worker);
+    const rng = new Rng(SEED * 1000 + worker);
     while (!this.isOver) {
       const targets: Target[] = [pathTarget(PATHS[worker % PATHS.length] as FilePath)];
-      const kind = dice.below(10);
+      const kind = rng.below(10);
       if (kind === 0) targets[0] = { path: "a" as FilePath, scope: "subtree", mode: "exclusive" };
       if (kind === 1) targets[0] = { path: "a" as FilePath, scope: "subtree", mode: "shared" };
       try {
-        const hold = await leases.acquire(wish(targets, { waitMs: 40_000 }));
+        const hold = await leases.acquire(leaseRequest(targets, { waitMs: 40_000 }));
         const leave = this.observer.enter(targets, hold);
         // Some leases are held over several renewals.
-        await sleep(dice.chance(0.01) ? CHAOS.leaseMs / 2 : dice.below(8));
+        await sleep(rng.chance(0.01) ? CHAOS.leaseMs / 2 : rng.below(8));
         leave();
         hold.release();
       } catch (error) {
@@ -116,18 +116,18 @@ async function survive(t: TestContext, count: number): Promise<void> {
   const servers = await start(cleanup, count);
   const replicas = await Replicas.start(cleanup, servers, 3, CHAOS);
   const load = new Load(replicas.all);
-  const dice = new Dice(SEED);
+  const rng = new Rng(SEED);
   const isWhole = (): boolean =>
     replicas.all.every((leases) => leases.quorum.servers.every(({ isVoting }) => isVoting));
   for (let round = 0; round < ROUNDS; round++)
     for (const [name, fault] of Object.entries({ ...FAULTS, ...(canStepClocks ? CLOCK_FAULTS : {}) })) {
       const minority = new Set<number>();
-      while (minority.size < (count - 1) / 2) minority.add(dice.below(count));
+      while (minority.size < (count - 1) / 2) minority.add(rng.below(count));
       const before = load.observer.grants;
       const heals = await Promise.all(
         [...minority].map(async (at) => [at, await fault(servers[at] as Redis, cleanup)] as const),
       );
-      await sleep(300 + dice.below(900));
+      await sleep(300 + rng.below(900));
       const during = load.observer.grants;
       for (const [at, heal] of heals) servers[at] = await heal();
       await until(isWhole);
@@ -168,7 +168,7 @@ async function forgotten(t: TestContext, isRuleKept: boolean): Promise<string> {
   // A replica that believes that no lease can exist lets a server vote at once.
   const right = await replicas.add({ isNothingGranted: async () => !isRuleKept });
   servers[2]?.signal("SIGSTOP");
-  const hold = await left.acquire(wish("a"));
+  const hold = await left.acquire(leaseRequest("a"));
   await servers[1]?.kill();
   servers[1] = await startRedis({ cleanup, port: servers[1]?.port as number });
   servers[2]?.signal("SIGCONT");
@@ -177,7 +177,7 @@ async function forgotten(t: TestContext, isRuleKept: boolean): Promise<string> {
   await until(() => quorum.servers[2]?.isVoting === true && right.quorum.servers[2]?.isVoting === true);
   await quorum.servers[2]?.ask("release", hold.id, "leaves", '[["a","p","x"]]');
   await until(() => right.quorum.servers[1]?.isVoting === !isRuleKept && right.quorum.servers[1]?.isConnected === true);
-  const outcome = await right.acquire(wish("a", { waitMs: 1000 })).then(() => "granted", reasonOf);
+  const outcome = await right.acquire(leaseRequest("a", { waitMs: 1000 })).then(() => "granted", reasonOf);
   hold.assertHeld();
   return outcome;
 }

@@ -5,12 +5,12 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { HeldLease, Leases } from "../../../services/locks/leases/leases.js";
-import { type LockServer, textOf } from "../../../services/locks/leases/server.js";
+import { formatEntry, type LockServer } from "../../../services/locks/leases/server.js";
 import { subtreeTarget } from "../../../services/locks/leases/target.js";
 import { Cleanup, endWithParent } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
+import { leaseRequest } from "./lease-request.js";
 import { Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 /** Returns the state of `id` at a server, and how long it lasts there. */
 async function look(server: LockServer, id: string): Promise<{ state: string; leftMs: number }> {
@@ -22,7 +22,7 @@ test("a lease that cannot be renewed is lost by the monotonic clock, and its hol
   const cleanup = Cleanup.of(t);
   const servers = await start(cleanup, 3);
   const { all } = await Replicas.start(cleanup, servers, 1, { leaseMs: 1000, commandTimeoutMs: 500 });
-  const hold = await (all[0] as Leases).acquire(wish("a"));
+  const hold = await (all[0] as Leases).acquire(leaseRequest("a"));
   const fromMs = performance.now();
   for (const server of servers) server.signal("SIGSTOP");
   await once(hold.lost, "abort");
@@ -33,14 +33,14 @@ test("a lease that cannot be renewed is lost by the monotonic clock, and its hol
   assert.ok(performance.now() - fromMs < 20_000);
   hold.release();
   await (all[0] as Leases).voting();
-  (await (all[0] as Leases).acquire(wish("a"))).release();
+  (await (all[0] as Leases).acquire(leaseRequest("a"))).release();
 });
 
 test("a jump of the wall clock ends no lease", async (t) => {
   const cleanup = Cleanup.of(t);
   const { all } = await Replicas.start(cleanup, await start(cleanup, 3), 1, { leaseMs: 1500 });
   const [leases] = all as [Leases];
-  const hold = await leases.acquire(wish("a"));
+  const hold = await leases.acquire(leaseRequest("a"));
   const real = Date.now;
   t.after(() => {
     Date.now = real;
@@ -82,7 +82,7 @@ test("a process that was stopped for longer than its lease finds at its first lo
   const ended = once(lines, "close");
   await until(() => said.length > 0);
   child.kill("SIGSTOP");
-  const hold = await (replicas.all[0] as Leases).acquire(wish("a"));
+  const hold = await (replicas.all[0] as Leases).acquire(leaseRequest("a"));
   child.kill("SIGCONT");
   await ended;
   assert.deepEqual(said, ["holds", "lost LOCK_LOST LOCK_LOST"]);
@@ -95,14 +95,14 @@ test("a lease survives when all servers restart empty one after the other, becau
   const servers = await start(cleanup, 3);
   const replicas = await Replicas.start(cleanup, servers, 2, { leaseMs: 2000 });
   const [left, right] = replicas.all as [Leases, Leases];
-  const hold = await left.acquire(wish([subtreeTarget("a" as never)]));
+  const hold = await left.acquire(leaseRequest([subtreeTarget("a" as never)]));
   for (const [at, { port }] of servers.entries()) {
     await servers[at]?.kill();
     servers[at] = await startRedis({ cleanup, port });
     const server = left.quorum.servers[at] as LockServer;
     await until(async () => server.isVoting && (await look(server, hold.id)).state === "h");
     hold.assertHeld();
-    await assert.rejects(right.acquire(wish("a/b", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+    await assert.rejects(right.acquire(leaseRequest("a/b", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
   }
   hold.release();
   await replicas.empty();
@@ -112,14 +112,14 @@ test("a lease under another entry ends with it, whatever a minority said", async
   const cleanup = Cleanup.of(t);
   const replicas = await Replicas.start(cleanup, await start(cleanup, 3), 2, { leaseMs: 2000 });
   const [left, right] = replicas.all as [Leases, Leases];
-  const over = await left.acquire(wish([subtreeTarget("a" as never)], { party: "client" }));
+  const over = await left.acquire(leaseRequest([subtreeTarget("a" as never)], { party: "client" }));
   // One server has lost the entry. Another request waits, and must not be in the way.
   for (const server of left.quorum.servers.slice(0, 1))
     await server.ask("release", over.id, "leaves", '[["a","s","x"]]');
-  const others = right.acquire(wish("a/b"));
+  const others = right.acquire(leaseRequest("a/b"));
   await until(async () => (await replicas.tables()).slice(1).every((lines) => lines.length === 2));
   const holds: HeldLease[] = [];
-  for (let at = 0; at < 10; at++) holds.push(await right.acquire(wish(`a/${at}`, { under: over.id })));
+  for (let at = 0; at < 10; at++) holds.push(await right.acquire(leaseRequest(`a/${at}`, { under: over.id })));
   for (const hold of holds) hold.assertHeld();
   over.release();
   (await others).release();
@@ -128,7 +128,7 @@ test("a lease under another entry ends with it, whatever a minority said", async
     assert.throws(() => hold.assertHeld(), { reason: "LOCK_LOST" });
     hold.release();
   }
-  await assert.rejects(right.acquire(wish("a/b", { under: over.id })), { reason: "LOCK_LOST" });
+  await assert.rejects(right.acquire(leaseRequest("a/b", { under: over.id })), { reason: "LOCK_LOST" });
   await replicas.empty();
 });
 
@@ -136,16 +136,16 @@ test("no lease can be taken under an entry that only waits", async (t) => {
   const cleanup = Cleanup.of(t);
   const replicas = await Replicas.start(cleanup, await start(cleanup, 3), 1);
   const [leases] = replicas.all as [Leases];
-  const hold = await leases.acquire(wish([subtreeTarget("a" as never)]));
+  const hold = await leases.acquire(leaseRequest([subtreeTarget("a" as never)]));
   const gone = new AbortController();
-  const waits = leases.acquire(wish([subtreeTarget("a" as never)], { signal: gone.signal, party: "client" }));
+  const waits = leases.acquire(leaseRequest([subtreeTarget("a" as never)], { signal: gone.signal, party: "client" }));
   await replicas.waiting(1);
   const [{ entry } = assert.fail()] = [...leases.waiting()];
-  await assert.rejects(leases.acquire(wish("a/b", { under: entry.id })), { reason: "LOCK_LOST" });
+  await assert.rejects(leases.acquire(leaseRequest("a/b", { under: entry.id })), { reason: "LOCK_LOST" });
   gone.abort(new Error("gone"));
   await assert.rejects(waits);
   hold.release();
-  assert.ok(textOf(entry).length > 0);
+  assert.ok(formatEntry(entry).length > 0);
 });
 
 test("a lease that only two of three servers have granted outlasts the loss of one of them", async (t) => {
@@ -154,7 +154,7 @@ test("a lease that only two of three servers have granted outlasts the loss of o
   const [leases] = (await Replicas.start(cleanup, servers, 1, { leaseMs: 3000 })).all as [Leases];
   const third = leases.quorum.servers[2] as LockServer;
   await until(async () => leases.quorum.servers.every(({ isVoting }) => isVoting));
-  const hold = await leases.acquire(wish([subtreeTarget("a" as never)]));
+  const hold = await leases.acquire(leaseRequest([subtreeTarget("a" as never)]));
   const termEndMs = performance.now() + 3000;
   await third.ask("release", hold.id, "ends", "[]");
   await servers[0]?.kill();

@@ -1,15 +1,15 @@
 // Holds a path until the lease is lost: node holder.js VOLUME LEASE_MS PATH URL…
 
 import { Leases } from "../../../services/locks/leases/leases.js";
+import { leaseRequest } from "./lease-request.js";
 import { reasonOf } from "./reason.js";
 import { LIMITS } from "./servers.js";
-import { wish } from "./wish.js";
 
 const [volume = "", leaseMs = "", path = "", ...urls] = process.argv.slice(2);
 const safety = { isNothingGranted: async () => false, restore: async () => undefined };
 const leases = new Leases(urls, volume, { ...LIMITS, leaseMs: Number(leaseMs) }, safety, () => undefined);
 await leases.voting();
-const hold = await leases.acquire(wish(path));
+const hold = await leases.acquire(leaseRequest(path));
 process.stdout.write("holds\n");
 // Looks all the time, so that the process is stopped between two looks, and no timer can notice the loss first.
 const BUSY_MS = 100;

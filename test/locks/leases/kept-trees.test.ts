@@ -4,9 +4,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import { isKeptTreeLease } from "../../../services/locks/leases/entry.js";
 import type { Leases } from "../../../services/locks/leases/leases.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { Dice } from "./dice.js";
+import { leaseRequest } from "./lease-request.js";
+import { Rng } from "./rng.js";
 import { Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 const LIMITS = { leaseMs: 120_000, leaseKeepMs: 60_000, volumeLeaseMs: 60_000, volumeLeaseAfterMs: 20 };
 
@@ -14,7 +14,7 @@ let made = 0;
 
 /** Changes a new path in `directory`. Returns the kept tree from which it was lent, if it was. */
 async function change(leases: Leases, directory: string): Promise<string | undefined> {
-  const hold = await leases.acquire(wish(`${directory}/${made++}`, { isShortLived: true }));
+  const hold = await leases.acquire(leaseRequest(`${directory}/${made++}`, { isShortLived: true }));
   hold.release();
   return isKeptTreeLease(hold.id) ? hold.entry.targets[0]?.path : undefined;
 }
@@ -29,7 +29,7 @@ test("each replica keeps the widest tree in which it works alone, and gives up o
     await change(one, "logs/x"),
   ];
   await until(async () => String(await round()) === "teams/a,teams/b,logs");
-  (await other.acquire(wish("teams/a/wanted"))).release();
+  (await other.acquire(leaseRequest("teams/a/wanted"))).release();
   assert.equal(await change(one, "logs/x"), "logs");
   assert.equal(await change(one, "teams/a/x"), undefined);
   await other.quiet(AbortSignal.timeout(30_000));
@@ -48,10 +48,10 @@ test("no path has two holders while kept trees come and go", async (t) => {
   const used = new Set<string>();
   let fromTrees = 0;
   const work = async (seed: number): Promise<void> => {
-    const dice = new Dice(seed);
+    const rng = new Rng(seed);
     for (let at = 0; at < 400; at++) {
-      const path = `t${dice.below(30) === 0 ? dice.below(3) : seed % 3}/d${dice.below(2)}/${dice.below(2)}`;
-      const hold = await (replicas.all[seed % 3] as Leases).acquire(wish(path, { isShortLived: true }));
+      const path = `t${rng.below(30) === 0 ? rng.below(3) : seed % 3}/d${rng.below(2)}/${rng.below(2)}`;
+      const hold = await (replicas.all[seed % 3] as Leases).acquire(leaseRequest(path, { isShortLived: true }));
       assert(!used.has(path), `${path} has two holders`);
       used.add(path);
       if (isKeptTreeLease(hold.id) && hold.entry.targets[0]?.path) fromTrees += 1;

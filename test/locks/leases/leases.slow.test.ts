@@ -7,9 +7,9 @@ import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/le
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { Dice } from "./dice.js";
+import { leaseRequest } from "./lease-request.js";
+import { Rng } from "./rng.js";
 import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 const shared = (path: string): Target => ({ path: path as FilePath, scope: "path", mode: "shared" });
 const path = (name: string): Target => pathTarget(name as FilePath);
@@ -58,17 +58,19 @@ test("no two holders conflict, with three replicas that want paths, subtrees, sh
   const names = ["a", "a/b", "a/b/c", "a/d", "e"];
   await Promise.all(
     Array.from({ length: 24 }, async (_, worker) => {
-      const dice = new Dice(worker);
+      const rng = new Rng(worker);
       for (let round = 0; round < 12; round++) {
-        const targets = Array.from({ length: dice.chance(0.25) ? 2 : 1 }, (): Target => {
-          const name = dice.chance(0.03) ? "" : dice.of(names);
-          const isSubtree = name === "" || dice.chance(0.2);
-          const mode = dice.chance(0.3) ? "shared" : "exclusive";
+        const targets = Array.from({ length: rng.chance(0.25) ? 2 : 1 }, (): Target => {
+          const name = rng.chance(0.03) ? "" : rng.of(names);
+          const isSubtree = name === "" || rng.chance(0.2);
+          const mode = rng.chance(0.3) ? "shared" : "exclusive";
           return { path: name as FilePath, scope: isSubtree ? "subtree" : "path", mode };
         });
-        const hold = await (replicas.all[worker % 3] as Leases).acquire(wish(targets, { priority: dice.below(5) }));
+        const hold = await (replicas.all[worker % 3] as Leases).acquire(
+          leaseRequest(targets, { priority: rng.below(5) }),
+        );
         const leave = observer.enter(targets);
-        if (dice.chance(0.5)) await sleep(dice.below(3));
+        if (rng.chance(0.5)) await sleep(rng.below(3));
         else await turn();
         hold.assertHeld();
         leave();
@@ -84,10 +86,10 @@ test("no two holders conflict, with three replicas that want paths, subtrees, sh
 test("64 requests that wait at two replicas are granted in the order of their ranks", async (t) => {
   const replicas = await three(t, 2);
   const [left, right] = replicas.all as [Leases, Leases];
-  const first = await left.acquire(wish("a"));
+  const first = await left.acquire(leaseRequest("a"));
   const waits = Array.from({ length: 64 }, (_, at) => ({
     at: at % 3 === 0 ? left : right,
-    request: wish("a", { priority: at % 8 === 0 ? 1 : 0 }),
+    request: leaseRequest("a", { priority: at % 8 === 0 ? 1 : 0 }),
   }));
   const ranks = await ranksInOrder(waits, async () => {
     await replicas.waiting(2);
@@ -105,10 +107,10 @@ for (const [name, heldMs, expected] of [
   test(name, async (t) => {
     const replicas = await three(t, 3, { volumeLeaseAfterMs: 3_600_000 });
     const [left, right, third] = replicas.all as [Leases, Leases, Leases];
-    const first = await third.acquire(wish("a"));
+    const first = await third.acquire(leaseRequest("a"));
     let order = "";
     const change = async (at: Leases, name: string, work?: () => Promise<unknown>) => {
-      const hold = await at.acquire(wish("a", { isShortLived: true }));
+      const hold = await at.acquire(leaseRequest("a", { isShortLived: true }));
       order += name;
       await work?.();
       hold.release();
@@ -136,13 +138,13 @@ for (const [name, heldMs, expected] of [
 
 test("a request of low priority is granted during an endless stream of high priority", async (t) => {
   const replicas = await three(t, 2, { agingMs: 1 });
-  const first = await (replicas.all[1] as Leases).acquire(wish("a"));
+  const first = await (replicas.all[1] as Leases).acquire(leaseRequest("a"));
   let lowRank = Number.NaN;
   let isOver = false;
   const before: number[] = [];
   const low = (async () => {
     const [leases] = replicas.all as [Leases];
-    const acquired = leases.acquire(wish("a", { priority: -100, waitMs: 50_000 }));
+    const acquired = leases.acquire(leaseRequest("a", { priority: -100, waitMs: 50_000 }));
     lowRank = [...leases.waiting()][0]?.entry.rank ?? Number.NaN;
     const hold = await acquired;
     isOver = true;
@@ -152,7 +154,7 @@ test("a request of low priority is granted during an endless stream of high prio
   const high = Array.from({ length: 6 }, async (_, at) => {
     const leases = replicas.all[at % 2] as Leases;
     for (let round = 0; round < 3000 && !isOver; round++) {
-      const acquired = leases.acquire(wish("a", { priority: 100, waitMs: 50_000 }));
+      const acquired = leases.acquire(leaseRequest("a", { priority: 100, waitMs: 50_000 }));
       const rank = [...leases.waiting()].at(-1)?.entry.rank ?? Number.NaN;
       const hold = await acquired;
       if (!isOver) before.push(rank);
@@ -173,9 +175,9 @@ test("a request of low priority is granted during an endless stream of high prio
 test("a writer is not overtaken by readers that come after it", async (t) => {
   const replicas = await three(t, 2);
   const [left, right] = replicas.all as [Leases, Leases];
-  const reader = await left.acquire(wish([shared("a")]));
+  const reader = await left.acquire(leaseRequest([shared("a")]));
   const order: string[] = [];
-  const writer = right.acquire(wish("a")).then(async (hold) => {
+  const writer = right.acquire(leaseRequest("a")).then(async (hold) => {
     order.push("writer");
     await sleep(20);
     order.push("writer ends");
@@ -183,7 +185,7 @@ test("a writer is not overtaken by readers that come after it", async (t) => {
   });
   await replicas.waiting(1);
   const readers = Array.from({ length: 8 }, async (_, at) => {
-    const hold = await (at % 2 === 0 ? left : right).acquire(wish([shared("a")]));
+    const hold = await (at % 2 === 0 ? left : right).acquire(leaseRequest([shared("a")]));
     order.push("reader");
     hold.release();
   });
@@ -199,12 +201,12 @@ test("a request that timed out, or whose replica is gone, leaves nothing in the 
   // With these settings the servers would keep them in the queue for longer than this test lasts.
   const replicas = await three(t, 2, { commandTimeoutMs: 120_000, leaseMs: 400_000 });
   const [left, right] = replicas.all as [Leases, Leases];
-  const hold = await left.acquire(wish("a"));
+  const hold = await left.acquire(leaseRequest("a"));
   for (const targets of [[path("a")], [subtree("a")], [path("b"), shared("a")]]) {
-    await assert.rejects(right.acquire(wish(targets, { waitMs: 30 })), { reason: "LOCK_TIMEOUT" });
-    await assert.rejects(right.acquire(wish(targets, { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+    await assert.rejects(right.acquire(leaseRequest(targets, { waitMs: 30 })), { reason: "LOCK_TIMEOUT" });
+    await assert.rejects(right.acquire(leaseRequest(targets, { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
     const gone = new AbortController();
-    const waits = right.acquire(wish(targets, { signal: gone.signal }));
+    const waits = right.acquire(leaseRequest(targets, { signal: gone.signal }));
     await replicas.waiting(1);
     gone.abort(new Error("gone"));
     await assert.rejects(waits, { message: "gone" });
@@ -223,9 +225,9 @@ test("a lease that only a minority granted is released, so that a refused reques
   const id = "somebody";
   const text = '{"r":1,"u":"","p":"","t":[["a","p","x"]],"o":{}}';
   for (const server of others) await server.ask("install", id, text, 60_000);
-  await assert.rejects(left.acquire(wish("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+  await assert.rejects(left.acquire(leaseRequest("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
   await until(async () => (await replicas.tables())[0]?.length === 0);
-  const waits = left.acquire(wish("a"));
+  const waits = left.acquire(leaseRequest("a"));
   await replicas.waiting(1);
   // A request of lower rank goes first, even at the server that had granted the lease.
   const urgent = text.replaceAll('"r":1', '"r":0');
@@ -233,23 +235,23 @@ test("a lease that only a minority granted is released, so that a refused reques
   await first?.ask("release", "urgent", "leaves", '[["a","p","x"]]');
   for (const server of others) await server.ask("release", id, "releases", '[["a","p","x"]]');
   (await waits).release();
-  (await right.acquire(wish("a"))).release();
+  (await right.acquire(leaseRequest("a"))).release();
 });
 
 test("a lease that is kept, or passed on within the replica, needs no call to a lock server", async (t) => {
   const replicas = await three(t, 1, { leaseMs: 60_000, leaseKeepMs: 60_000 });
   const [leases] = replicas.all as [Leases];
-  (await leases.acquire(wish("a"))).release();
+  (await leases.acquire(leaseRequest("a"))).release();
   const before = await scripts(replicas);
   const holds: HeldLease[] = [];
   for (let at = 0; at < 20; at++) {
-    const hold = await leases.acquire(wish("a"));
+    const hold = await leases.acquire(leaseRequest("a"));
     holds.push(hold);
     hold.release();
   }
   await Promise.all(
     Array.from({ length: 20 }, async () => {
-      const hold = await leases.acquire(wish("a"));
+      const hold = await leases.acquire(leaseRequest("a"));
       holds.push(hold);
       await turn();
       hold.release();
@@ -260,11 +262,12 @@ test("a lease that is kept, or passed on within the replica, needs no call to a 
 });
 
 test("leases that were kept long enough are released together, and before the next request of the same turn", async (t) => {
-  const [leaseKeepMs, count] = [400, 60];
+  const leaseKeepMs = 400;
+  const count = 60;
   // No replica looks by itself in this time. A request that is blocked by a lease just given back would be too late.
   const replicas = await three(t, 2, { leaseMs: 60_000, leaseKeepMs, wakeUpMsMax: 20_000 });
   const [leases, other] = replicas.all as [Leases, Leases];
-  const holds = await Promise.all(Array.from({ length: count }, (_, at) => leases.acquire(wish(`d/${at}`))));
+  const holds = await Promise.all(Array.from({ length: count }, (_, at) => leases.acquire(leaseRequest(`d/${at}`))));
   const before = await scripts(replicas);
   const keptFromMs = performance.now();
   for (const hold of holds) hold.release();
@@ -274,11 +277,11 @@ test("leases that were kept long enough are released together, and before the ne
   assert.ok(keptMs >= leaseKeepMs - 2, `kept ${keptMs} ms`);
   await leases.quiet(AbortSignal.timeout(5_000));
   assert.equal((await scripts(replicas)) - before, 3, "one at each server");
-  (await other.acquire(wish([subtree("d")], { waitMs: 0 }))).release();
+  (await other.acquire(leaseRequest([subtree("d")], { waitMs: 0 }))).release();
   await other.quiet(AbortSignal.timeout(5_000));
 
-  for (let at = 0; at < count; at++) (await leases.acquire(wish(`d/${at}`))).release();
-  const all = await leases.acquire(wish([subtree("d")], { waitMs: 0 }));
+  for (let at = 0; at < count; at++) (await leases.acquire(leaseRequest(`d/${at}`))).release();
+  const all = await leases.acquire(leaseRequest([subtree("d")], { waitMs: 0 }));
   assert.equal(all.hasWaited, false);
   all.release();
 });
@@ -289,11 +292,11 @@ test("a kept lease goes at once to another replica that wants it, even if that i
   const replicas = await three(t, 2, limits);
   const [left, right] = replicas.all as [Leases, Leases];
   for (const targets of [[path("d/3")], [path("d/1"), path("d/2")], [subtree("d")], [subtree("")]]) {
-    for (let at = 0; at < 30; at++) (await left.acquire(wish(`d/${at}`))).release();
-    const hold = await right.acquire(wish(targets, { waitMs: 9000 }));
+    for (let at = 0; at < 30; at++) (await left.acquire(leaseRequest(`d/${at}`))).release();
+    const hold = await right.acquire(leaseRequest(targets, { waitMs: 9000 }));
     hold.release();
     // Kept leases also make room for a request of the same replica that wants more than the path.
-    (await left.acquire(wish([subtree("d")], { waitMs: 9000 }))).release();
+    (await left.acquire(leaseRequest([subtree("d")], { waitMs: 9000 }))).release();
   }
 });
 
@@ -303,13 +306,13 @@ test("many changes of one path at one replica do not keep other replicas from th
   let isOver = false;
   const busy = Array.from({ length: 4 }, async () => {
     while (!isOver) {
-      const hold = await left.acquire(wish("d/a"));
+      const hold = await left.acquire(leaseRequest("d/a"));
       await turn();
       hold.release();
     }
   });
   for (const targets of [[path("d/a")], [subtree("d")], [shared("d/a"), path("e")]])
-    for (let round = 0; round < 3; round++) (await right.acquire(wish(targets, { waitMs: 9000 }))).release();
+    for (let round = 0; round < 3; round++) (await right.acquire(leaseRequest(targets, { waitMs: 9000 }))).release();
   isOver = true;
   await Promise.all(busy);
 });
@@ -317,10 +320,10 @@ test("many changes of one path at one replica do not keep other replicas from th
 test("a replica that died at the head of the queue delays the others only for the documented time", async (t) => {
   const replicas = await three(t, 3);
   const [left, dead, right] = replicas.all as [Leases, Leases, Leases];
-  const hold = await left.acquire(wish("a"));
-  const never = assert.rejects(dead.acquire(wish("a")), { reason: "LOCK_UNAVAILABLE" });
+  const hold = await left.acquire(leaseRequest("a"));
+  const never = assert.rejects(dead.acquire(leaseRequest("a")), { reason: "LOCK_UNAVAILABLE" });
   await replicas.waiting(1);
-  const next = right.acquire(wish("a"));
+  const next = right.acquire(leaseRequest("a"));
   await replicas.waiting(2);
   dead.close();
   const fromMs = performance.now();
@@ -334,10 +337,10 @@ test("a replica that died at the head of the queue delays the others only for th
 test("three hundred waiting requests cost the servers no more per request than a few", async (t) => {
   const replicas = await three(t, 2, { commandTimeoutMs: 10_000, leaseMs: 60_000 });
   const cost = async (count: number, targets: readonly Target[]): Promise<number> => {
-    const first = await (replicas.all[0] as Leases).acquire(wish("a"));
+    const first = await (replicas.all[0] as Leases).acquire(leaseRequest("a"));
     const before = await scripts(replicas);
     const all = Array.from({ length: count }, async (_, at) => {
-      const hold = await (replicas.all[at % 2] as Leases).acquire(wish(targets, { waitMs: 60_000 }));
+      const hold = await (replicas.all[at % 2] as Leases).acquire(leaseRequest(targets, { waitMs: 60_000 }));
       await turn();
       hold.release();
     });

@@ -5,13 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
 import { areCompatible, type LockEntry, soloPath } from "../../../services/locks/leases/entry.js";
 import { LOCK_TABLE_SCRIPT } from "../../../services/locks/leases/script.js";
-import { parseRow, type Reply, textOf, tuplesOf } from "../../../services/locks/leases/server.js";
+import { formatEntry, parseRow, type Reply, tuplesOf } from "../../../services/locks/leases/server.js";
 import { conflict, normalised, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
-import { Dice } from "./dice.js";
 import { FakeLockTable } from "./fake-lock-table.js";
+import { Rng } from "./rng.js";
 import type { Listed } from "./table.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_LOCK_RUNS ?? 150);
@@ -29,7 +29,7 @@ const SHORT_MS = 2;
 const OVER_MS = 6;
 
 /** Runs the same verbs on the script in a real Redis and on the table in memory, whose clock follows the real one. */
-class Twins {
+class TablePair {
   readonly table: FakeLockTable;
   private nowMs = 0;
   private readonly real: string[] = [];
@@ -85,19 +85,19 @@ class Twins {
 type Found = readonly [id: string, text: string, leftMs: number];
 
 /** One random history. Each step is compared between both tables, and with the conflict rule in plain code. */
-class Story {
+class RandomHistory {
   private readonly entries = new Map<LeaseId, LockEntry>();
   private count = 0;
   private lines: readonly Listed[] = [];
   private life = LIVES[0] as string;
 
   constructor(
-    private readonly twins: Twins,
-    private readonly random: Dice,
+    private readonly tables: TablePair,
+    private readonly random: Rng,
   ) {}
 
   async tell(): Promise<void> {
-    await this.twins.run("acquire", this.life, "x", textOf(this.entry()), 1000, 1000); // it may not vote yet
+    await this.tables.run("acquire", this.life, "x", formatEntry(this.entry()), 1000, 1000); // it may not vote yet
     await this.bless();
     for (let at = 0; at < VERBS; at++) {
       await this.step();
@@ -108,7 +108,7 @@ class Story {
   private async step(): Promise<void> {
     const ms = this.random.chance(0.12) ? SHORT_MS : this.random.of(LONG_MS);
     const [id, entry] = this.somebody();
-    const text = textOf(entry);
+    const text = formatEntry(entry);
     const draw = this.random.below(100);
     if (draw < 45) await this.acquire(id, entry, ms);
     else if (draw < 65) await this.release();
@@ -121,7 +121,7 @@ class Story {
       await this.same("install", id, text, ms);
     else if (draw < 97) {
       this.life = LIVES.find((life) => life !== this.life) as string;
-      if (this.random.chance(0.5)) await this.twins.flush();
+      if (this.random.chance(0.5)) await this.tables.flush();
       await this.same("acquire", this.life, id, text, ms, ms, soloPath(entry) ?? "");
       await this.bless();
     }
@@ -130,11 +130,11 @@ class Story {
 
   /** Releases one or several entries, perhaps the same one twice. */
   private async release(): Promise<void> {
-    const told = Array.from({ length: 1 + this.random.below(3) }, () => {
+    const reported = Array.from({ length: 1 + this.random.below(3) }, () => {
       const [id, { targets }] = this.somebody();
       return [id, "releases", JSON.stringify(tuplesOf(targets))];
     });
-    await this.same("release", ...told.flat());
+    await this.same("release", ...reported.flat());
   }
 
   private async bless(): Promise<void> {
@@ -148,10 +148,11 @@ class Story {
     const blockers = this.blockers(entry);
     const isUnderNothing =
       entry.under !== "" && !this.lines.some((line) => line.entry.id === entry.under && line.state === "holding");
-    const [text, termMs] = [textOf(entry), this.random.of(LONG_MS)];
+    const text = formatEntry(entry);
+    const termMs = this.random.of(LONG_MS);
     // A request that names its only path may be answered without a closer look.
     const solo = this.random.chance(0.8) ? (soloPath(entry) ?? "") : "";
-    const [real, fake] = await this.twins.run("acquire", this.life, id, text, termMs, waitMs, solo);
+    const [real, fake] = await this.tables.run("acquire", this.life, id, text, termMs, waitMs, solo);
     assert.equal(real[0], fake[0]);
     assert.equal(real[0], isUnderNothing ? -2 : blockers.length === 0 ? 1 : 0);
     if (real[0] === 1) this.near(real, fake);
@@ -166,7 +167,7 @@ class Story {
   }
 
   private async same(verb: string, ...args: (string | number)[]): Promise<void> {
-    const [real, fake] = await this.twins.run(verb, ...args);
+    const [real, fake] = await this.tables.run(verb, ...args);
     this.near(real, fake);
   }
 
@@ -177,7 +178,8 @@ class Story {
   private near(real: Reply, fake: Reply): void {
     const plain = (value: unknown): unknown =>
       typeof value === "number" && value > SHORT_MS ? Math.round(value / 50_000) : value;
-    const [[result, , ...rest], [fakeResult, , ...fakeRest]] = [real, fake];
+    const [result, , ...rest] = real;
+    const [fakeResult, , ...fakeRest] = fake;
     const isSince = (value: unknown): boolean => /^[12]{40} \d+$/.test(String(value));
     const strip = (values: unknown[]) => values.map((value) => (isSince(value) ? "since" : plain(value)));
     assert.deepEqual([result, ...strip(rest)], [fakeResult, ...strip(fakeRest)]);
@@ -206,12 +208,12 @@ class Story {
     const found = new Map<string, Found>();
     // Each table is listed by its own pages, because paths with only dead entries still count in the real one.
     for (let after = "-", isMore = true; isMore; ) {
-      const [[paths, , last, lines]] = await this.twins.run("list", after, count);
+      const [[paths, , last, lines]] = await this.tables.run("list", after, count);
       for (const line of lines as Found[]) found.set(line[0], line);
       after = `(${last}`;
       isMore = paths > 0;
     }
-    const [, [, , , expected]] = await this.twins.run("list", "-", 1000);
+    const [, [, , , expected]] = await this.tables.run("list", "-", 1000);
     const [real, fake] = [[...found.values()], expected as Found[]].map((lines) =>
       lines.map(([id, text]) => `${id} ${text}`).sort(),
     );
@@ -282,20 +284,21 @@ class Story {
 test(`${RUNS} random histories: the script in a Redis and the table in memory answer, list and notify alike`, async (t) => {
   const cleanup = Cleanup.of(t);
   const redis = await startRedis({ cleanup });
-  const [client, listener] = [new Redis(redis.url), new Redis(redis.url)];
+  const client = new Redis(redis.url);
+  const listener = new Redis(redis.url);
   cleanup.defer(() => {
     client.disconnect();
     listener.disconnect();
   });
   const sha1 = (await client.script("LOAD", LOCK_TABLE_SCRIPT)) as string;
   for (let seed = FIRST; seed < FIRST + RUNS; seed++) {
-    const twins = new Twins(client, listener, sha1);
-    await twins.begin();
+    const tables = new TablePair(client, listener, sha1);
+    await tables.begin();
     try {
-      await new Story(twins, new Dice(seed)).tell();
+      await new RandomHistory(tables, new Rng(seed)).tell();
     } catch (error) {
       throw new Error(`history ${seed}: SAFEFILE_TEST_LOCK_FIRST=${seed} SAFEFILE_TEST_LOCK_RUNS=1`, { cause: error });
     }
-    await twins.end();
+    await tables.end();
   }
 });

@@ -7,19 +7,19 @@ import { subtreeTarget } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
+import { leaseRequest } from "./lease-request.js";
 import { Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 test("with one of three servers gone, a request for a held path is refused as busy, at once and later", async (t) => {
   const cleanup = Cleanup.of(t);
   const servers = await start(cleanup, 3);
   const { all } = await Replicas.start(cleanup, servers, 2);
   const [left, right] = all as [Leases, Leases];
-  const hold = await left.acquire(wish("a"));
+  const hold = await left.acquire(leaseRequest("a"));
   await servers[0]?.kill();
   for (const waitMs of [0, 0, 0, 50, 150])
     for (const targets of ["a", [subtreeTarget("a" as never)]])
-      await assert.rejects(right.acquire(wish(targets, { waitMs })), (error: { reason: string }) => {
+      await assert.rejects(right.acquire(leaseRequest(targets, { waitMs })), (error: { reason: string }) => {
         assert.equal(error.reason, "LOCK_TIMEOUT");
         return true;
       });
@@ -32,18 +32,18 @@ test("with a majority gone requests are refused, and accepted without a restart 
   const { all } = await Replicas.start(cleanup, servers, 1, { leaseMs: 1000 });
   const [leases] = all as [Leases];
   for (const at of [0, 1]) await servers[at]?.kill();
-  await assert.rejects(leases.acquire(wish("a", { waitMs: 20_000 })), { reason: "LOCK_UNAVAILABLE" });
+  await assert.rejects(leases.acquire(leaseRequest("a", { waitMs: 20_000 })), { reason: "LOCK_UNAVAILABLE" });
   for (const at of [0, 1]) servers[at] = await startRedis({ cleanup, port: servers[at]?.port as number });
   await until(() => leases.quorum.servers.every(({ isConnected }) => isConnected));
   // The servers vote only after a lease term has passed, and the request waits until then.
-  (await leases.acquire(wish("a", { waitMs: 20_000 }))).release();
+  (await leases.acquire(leaseRequest("a", { waitMs: 20_000 }))).release();
   servers[2]?.signal("SIGSTOP");
   await servers[0]?.kill();
   await until(() => !leases.quorum.servers[0]?.isConnected);
-  await assert.rejects(leases.acquire(wish("b", { waitMs: 20_000 })), { reason: "LOCK_UNAVAILABLE" });
+  await assert.rejects(leases.acquire(leaseRequest("b", { waitMs: 20_000 })), { reason: "LOCK_UNAVAILABLE" });
   servers[2]?.signal("SIGCONT");
   await until(() => leases.quorum.servers[2]?.isVoting === true);
-  (await leases.acquire(wish("b"))).release();
+  (await leases.acquire(leaseRequest("b"))).release();
 });
 
 test("a server gets its vote even if the first question whether it may vote failed", async (t) => {
@@ -56,7 +56,7 @@ test("a server gets its vote even if the first question whether it may vote fail
     if (asked < 3) throw new Error("the volume does not answer");
     return true;
   };
-  (await (await replicas.add({ isNothingGranted })).acquire(wish("a"))).release();
+  (await (await replicas.add({ isNothingGranted })).acquire(leaseRequest("a"))).release();
   assert.equal(replicas.errors.length, 2);
 });
 
@@ -68,7 +68,7 @@ test("a server may vote early only when no other one has granted a lease that is
   replicas.safety.isNothingGranted = true;
   // The first server grants the lease and forgets it, while the others have not answered yet.
   for (const at of [1, 2]) servers[at]?.signal("SIGSTOP");
-  const acquired = leases.acquire(wish("a"));
+  const acquired = leases.acquire(leaseRequest("a"));
   const [server] = leases.quorum.servers as [LockServer];
   const id = [...leases.waiting()][0]?.entry.id as LeaseId;
   await until(async () => (await server.ask("look", id))[0] === 1);
@@ -91,10 +91,10 @@ test("a server that is frozen for longer than a lease term loses its vote, and g
   const [frozen] = leases.quorum.servers as [LockServer];
   servers[0]?.signal("SIGSTOP");
   const connection: { readonly status: string } = Reflect.get(frozen, "client");
-  for (let at = 0; connection.status === "ready"; at++) (await leases.acquire(wish(`d/${at}`))).release();
+  for (let at = 0; connection.status === "ready"; at++) (await leases.acquire(leaseRequest(`d/${at}`))).release();
   servers[0]?.signal("SIGCONT");
   await until(() => frozen.isVoting);
-  (await leases.acquire(wish("a"))).release();
+  (await leases.acquire(leaseRequest("a"))).release();
   await replicas.empty();
 });
 
@@ -103,11 +103,11 @@ test("a server that was flushed asks for its vote again", async (t) => {
   const servers = await start(cleanup, 3);
   const { all } = await Replicas.start(cleanup, servers, 2, { leaseMs: 1500 });
   const [left, right] = all as [Leases, Leases];
-  const hold = await left.acquire(wish("a"));
+  const hold = await left.acquire(leaseRequest("a"));
   const client = new Redis(servers[0]?.url as string);
   cleanup.defer(() => client.disconnect());
   await client.flushall();
-  await assert.rejects(right.acquire(wish("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+  await assert.rejects(right.acquire(leaseRequest("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
   // The two other servers refuse the request, perhaps before this one has reported that it forgot everything.
   await until(() => right.quorum.servers[0]?.isVoting === false);
   await until(() => right.quorum.servers[0]?.isVoting === true);
@@ -121,7 +121,7 @@ test("entries of dead replicas do not stay for ever, because expired ones are sw
   const replicas = await Replicas.start(cleanup, servers, 2, { leaseMs: 500, leaseKeepMs: 0 });
   const [left, dead] = replicas.all as [Leases, Leases];
   for (let at = 0; at < 20; at++)
-    await dead.acquire(wish(at % 2 === 0 ? `d/${at}` : [subtreeTarget(`e/${at}` as never)]));
+    await dead.acquire(leaseRequest(at % 2 === 0 ? `d/${at}` : [subtreeTarget(`e/${at}` as never)]));
   dead.close();
   const client = new Redis(servers[0]?.url as string);
   cleanup.defer(() => client.disconnect());
@@ -129,7 +129,7 @@ test("entries of dead replicas do not stay for ever, because expired ones are sw
     (await client.keys("*:lock:*")).filter((key) => /lock:([inpt]$|[ip]:)/.test(key));
   assert.ok((await keys()).length > 20);
   for (let round = 0; round < 3000 && (await keys()).length > 0; round++) {
-    (await left.acquire(wish("a"))).release();
+    (await left.acquire(leaseRequest("a"))).release();
     await left.quiet(AbortSignal.timeout(5000));
   }
   assert.deepEqual(await keys(), []);

@@ -1,14 +1,14 @@
-import { areCompatible, type LockEntry, type State } from "../../../services/locks/leases/entry.js";
+import { areCompatible, type LeaseState, type LockEntry } from "../../../services/locks/leases/entry.js";
 import { conflict, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 
 export interface Listed {
   readonly entry: LockEntry;
-  readonly state: State;
+  readonly state: LeaseState;
 }
 
 interface Line extends Listed {
-  state: State;
+  state: LeaseState;
 }
 
 /**
@@ -48,13 +48,13 @@ export class LockTable {
   }
 
   /** Adds a request, as holding when no other is in its way, or else as waiting. */
-  request(entry: LockEntry): State {
+  request(entry: LockEntry): LeaseState {
     const state = this.isBlocked(entry) ? "waiting" : "holding";
     this.put(entry, state);
     return state;
   }
 
-  put(entry: LockEntry, state: State): void {
+  put(entry: LockEntry, state: LeaseState): void {
     this.take(entry.id);
     const line: Line = { entry, state };
     this.lines.set(entry.id, line);

@@ -6,9 +6,9 @@ import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/le
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { Cleanup } from "../../support/cleanup.js";
-import { Dice } from "./dice.js";
+import { leaseRequest } from "./lease-request.js";
+import { Rng } from "./rng.js";
 import { Observer, Replicas, start, until } from "./servers.js";
-import { wish } from "./wish.js";
 
 /**
  * With these settings a replica takes the volume at its second request within a minute, and does not give it back by
@@ -22,7 +22,7 @@ async function three(t: TestContext, count: number, limits = {}): Promise<Replic
 }
 
 const brief = (path: string | readonly Target[], more: Partial<LeaseRequest> = {}): LeaseRequest =>
-  wish(path, { isShortLived: true, ...more });
+  leaseRequest(path, { isShortLived: true, ...more });
 
 /** The ids of all entries at the servers. */
 const ids = async (replicas: Replicas): Promise<Set<string>> =>
@@ -66,14 +66,14 @@ test("another replica gets every path that it wants, except those of changes und
     const hold = await alone.acquire(brief("a"));
     assert.equal(hold.isKept, true);
     let isGranted = false;
-    const waits = other.acquire(wish(wanted)).then((granted) => {
+    const waits = other.acquire(leaseRequest(wanted)).then((granted) => {
       isGranted = true;
       return granted;
     });
     // The change that goes on gets its own lease, and the volume is released.
     await until(async () => !(await hasVolume(replicas)));
     assert.equal(isGranted, false);
-    if (wanted === "a") (await other.acquire(wish("b"))).release();
+    if (wanted === "a") (await other.acquire(leaseRequest("b"))).release();
     hold.assertHeld();
     await turn();
     assert.equal(isGranted, false);
@@ -88,8 +88,8 @@ test("a request that does not want to wait is not refused because another replic
   const [alone, other] = replicas.all as [Leases, Leases];
   await takeVolume(replicas, alone);
   const hold = await alone.acquire(brief("a"));
-  (await other.acquire(wish("b", { waitMs: 0 }))).release();
-  await assert.rejects(other.acquire(wish("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+  (await other.acquire(leaseRequest("b", { waitMs: 0 }))).release();
+  await assert.rejects(other.acquire(leaseRequest("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
   hold.release();
   await replicas.empty();
 });
@@ -108,7 +108,7 @@ test("a path that is being requested from the lock servers is not lent to a more
       leave();
       hold.release();
     };
-    await Promise.all([use(wish(targets)), use(wish(targets, { isShortLived: true, priority: 100 }))]);
+    await Promise.all([use(leaseRequest(targets)), use(leaseRequest(targets, { isShortLived: true, priority: 100 }))]);
   }
   assert.deepEqual(observer.conflicts, []);
   await replicas.empty();
@@ -120,17 +120,17 @@ test("a long change gets its own lease, which outlasts that of the volume", asyn
   await takeVolume(replicas, alone);
   const short = await alone.acquire(brief("a"));
   // The request waits for its turn on the path, and must then not go on under the lent lease.
-  const acquired = alone.acquire(wish("a"));
+  const acquired = alone.acquire(leaseRequest("a"));
   short.release();
   const long = await acquired;
   assert.ok(long.entry.id.includes(".p"));
   assert.ok(await hasVolume(replicas));
-  (await other.acquire(wish("b"))).release();
+  (await other.acquire(leaseRequest("b"))).release();
   assert.equal(await hasVolume(replicas), false);
-  await assert.rejects(other.acquire(wish("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
+  await assert.rejects(other.acquire(leaseRequest("a", { waitMs: 0 })), { reason: "LOCK_TIMEOUT" });
   long.assertHeld();
   long.release();
-  (await other.acquire(wish("a"))).release();
+  (await other.acquire(leaseRequest("a"))).release();
   await replicas.empty();
 });
 
@@ -154,7 +154,7 @@ test("changes of several paths share the volume lease, and none holds one path w
   assert.deepEqual(observer.conflicts, []);
   assert.deepEqual(await ids(replicas), before);
   const hold = await alone.acquire(brief(paths("a", "b")));
-  const waits = other.acquire(wish("b"));
+  const waits = other.acquire(leaseRequest("b"));
   await replicas.waiting(1);
   assert.ok(await hasVolume(replicas));
   hold.release();
@@ -177,7 +177,7 @@ test("a lost volume lease ends the leases that were lent from it, and waiting re
   // The lease is broken at all servers.
   for (const server of alone.quorum.servers)
     await server.ask("release", hold.id, "breaks", JSON.stringify([["", "s", "x"]]));
-  const others = await other.acquire(wish("a"));
+  const others = await other.acquire(leaseRequest("a"));
   if (!hold.lost.aborted) await once(hold.lost, "abort");
   assert.throws(() => hold.assertHeld(), { reason: "LOCK_LOST", message: /^The lease on a ran out/ });
   others.release();
@@ -192,26 +192,29 @@ test("no two holders conflict while one replica after the other takes the volume
   const replicas = await three(t, 3, { leaseKeepMs: 20 });
   const observer = new Observer();
   const names = ["a", "a/b", "a/b/c", "a/d", ...Array.from({ length: 30 }, (_, at) => `a/e/${at}`)];
-  let lent = 0;
+  let subleased = 0;
   await Promise.all(
     Array.from({ length: 12 }, async (_, worker) => {
-      const dice = new Dice(worker);
+      const rng = new Rng(worker);
       for (let round = 0; round < 60; round++) {
         // In turn each replica is alone for a while.
-        while (Math.floor(performance.now() / 300) % 4 !== worker % 3 && dice.chance(0.98)) await sleep(dice.below(20));
-        const isSubtree = dice.chance(0.02);
+        while (Math.floor(performance.now() / 300) % 4 !== worker % 3 && rng.chance(0.98)) await sleep(rng.below(20));
+        const isSubtree = rng.chance(0.02);
         const target: Target = {
-          path: dice.of(names) as FilePath,
+          path: rng.of(names) as FilePath,
           scope: isSubtree ? "subtree" : "path",
           mode: "exclusive",
         };
-        const second = pathTarget(dice.of(names) as FilePath);
-        const targets = isSubtree || dice.chance(0.85) || second.path === target.path ? [target] : [target, second];
-        const request = wish(targets, { isShortLived: dice.chance(0.8), party: dice.chance(0.02) ? "client" : "" });
+        const second = pathTarget(rng.of(names) as FilePath);
+        const targets = isSubtree || rng.chance(0.85) || second.path === target.path ? [target] : [target, second];
+        const request = leaseRequest(targets, {
+          isShortLived: rng.chance(0.8),
+          party: rng.chance(0.02) ? "client" : "",
+        });
         const hold = await (replicas.all[worker % 3] as Leases).acquire(request);
-        if (hold.entry.id.includes(".v")) lent += 1;
+        if (hold.entry.id.includes(".v")) subleased += 1;
         const leave = observer.enter(targets, hold);
-        await (dice.chance(0.3) ? sleep(dice.below(3)) : turn());
+        await (rng.chance(0.3) ? sleep(rng.below(3)) : turn());
         hold.assertHeld();
         leave();
         hold.release();
@@ -220,7 +223,7 @@ test("no two holders conflict while one replica after the other takes the volume
   );
   assert.equal(observer.grants, 12 * 60);
   assert.deepEqual(observer.conflicts, []);
-  assert.ok(lent > 0, `${lent} were lent`);
-  t.diagnostic(`${lent} of ${observer.grants} were lent`);
+  assert.ok(subleased > 0, `${subleased} were lent`);
+  t.diagnostic(`${subleased} of ${observer.grants} were lent`);
   await replicas.empty();
 });

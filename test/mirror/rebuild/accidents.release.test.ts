@@ -88,12 +88,11 @@ for (const [column, source] of Object.entries(SOURCES))
   for (const [row, accident] of Object.entries(ACCIDENTS))
     test(`I22: with ${column}, the webhook hears of ${row}, and two printed commands undo it`, async (t) => {
       const cleanup = Cleanup.of(t);
-      const [volume, outside, oldCopy] = [
-        await tempVolume(cleanup),
-        await tempVolume(cleanup),
-        await tempVolume(cleanup),
-      ];
-      const [receiver, redis] = [await startReceiver(cleanup), await startRedis({ cleanup })];
+      const volume = await tempVolume(cleanup);
+      const outside = await tempVolume(cleanup);
+      const oldCopy = await tempVolume(cleanup);
+      const receiver = await startReceiver(cleanup);
+      const redis = await startRedis({ cleanup });
       const env = {
         ...receiver.env,
         ...source.env(outside),
@@ -118,7 +117,8 @@ for (const [column, source] of Object.entries(SOURCES))
       await cli("capture", "share", "--every", "1h");
       await captured();
       await source.settle(client, outside);
-      const [tree, id] = [treeOf(`${volume}/share`), idOf()];
+      const tree = treeOf(`${volume}/share`);
+      const id = idOf();
 
       await accident.strike(volume, oldCopy);
       let printed = await eventually(() => {

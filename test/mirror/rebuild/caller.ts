@@ -29,7 +29,8 @@ export class Caller {
 
   async run(clients: readonly SafefileClient[], signal: AbortSignal): Promise<void> {
     for (let turn = 0; !signal.aborted; await sleep(Math.random() * 2 * PAUSE_MS)) {
-      const [number, requestId] = [this.number + 1, randomUUID()];
+      const number = this.number + 1;
+      const requestId = randomUUID();
       const times: { begunMs: number; acknowledgedMs?: number } = { begunMs: Date.now() };
       this.times.set(number, times);
       for (;;) {
@@ -50,7 +51,8 @@ export class Caller {
   }
 
   private change(client: SafefileClient, number: number, options: { requestId: string; signal: AbortSignal }) {
-    const [data, at] = [contentOf(number), (name: string | number) => `${this.directory}/${name}`];
+    const data = contentOf(number);
+    const at = (name: string | number) => `${this.directory}/${name}`;
     if (!isTransaction(number)) return client.write(at("single"), data, options);
     const steps = [
       ...[at("left"), at("deep/right"), at(number)].map((path) => ({ action: "write" as const, path, data })),

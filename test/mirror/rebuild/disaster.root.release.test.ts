@@ -125,7 +125,8 @@ class Disasters {
       ({ address }) => new SafefileClient({ address, retry: { attemptsMax: 1 }, deadlineMs: DEAD_MS }),
     );
     cleanup.defer(() => clients.map((client) => client.close()));
-    const [[shipper], [atShipper]] = [replicas, clients as [SafefileClient]];
+    const [shipper] = replicas;
+    const [atShipper] = clients as [SafefileClient];
     const stopping = new AbortController();
     cleanup.defer(() => stopping.abort());
     const load = Promise.all(callers.map((caller) => caller.run(clients, stopping.signal)));
@@ -134,7 +135,8 @@ class Disasters {
     // A caller that waits for the mirror makes its replica the shipper.
     let promisedMs = 0;
     const ships = async (prunes: boolean, signal?: AbortSignal): Promise<boolean> => {
-      const [before, calling] = [this.changes, { deadlineMs: WAIT_MS, ...(signal && { signal }) }];
+      const before = this.changes;
+      const calling = { deadlineMs: WAIT_MS, ...(signal && { signal }) };
       await until(() => this.changes > before || signal?.aborted === true, WAIT_MS);
       const askedMs = Date.now();
       await (prunes ? atShipper.pruneMirror(calling) : atShipper.waitForMirror(calling));
@@ -207,7 +209,8 @@ async function suffer(t: TestContext, mirrorsIn: (cleanup: Cleanup, base: string
   const first = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0) + 1;
   for (let life = first; life < first + DISASTERS; life++) {
     // Twelve lives have each step with each fault.
-    const [step, isKill] = [STEPS[life % STEPS.length]!, (life + Math.floor(life / STEPS.length)) % 2 === 1];
+    const step = STEPS[life % STEPS.length]!;
+    const isKill = (life + Math.floor(life / STEPS.length)) % 2 === 1;
     const own = new Cleanup();
     await disasters
       .live(life, step, isKill ? "SIGKILL" : "SIGSTOP", own)

@@ -32,7 +32,8 @@ test("the manual's drill works as it is written", async (t) => {
   fs.symlinkSync("nowhere", `${volume}/link`);
   for (const [name, main] of Object.entries({ safefile: MAIN, "safefile-server": SERVER }))
     fs.writeFileSync(`${bin}/${name}`, `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`, { mode: 0o755 });
-  const [redis, url] = [await startRedis({ cleanup }), pathToFileURL(mirror).href];
+  const redis = await startRedis({ cleanup });
+  const url = pathToFileURL(mirror).href;
   const { address } = await startReplica({ cleanup, volume, redis: [redis.url], env: { SAFEFILE_MIRROR_URL: url } });
 
   const [, script] = /## A drill\n.*?```sh\n(.*?)```/s.exec(fs.readFileSync(PAGE, "utf8"))!;

@@ -5,7 +5,7 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import type { SafefileClient } from "@safefile/client";
 import type { Config } from "../../../services/config/config.js";
-import { type RebuildSettings, type Rebuilt, rebuild } from "../../../services/mirror/rebuild/rebuild.js";
+import { type RebuildSettings, type RebuiltVolume, rebuild } from "../../../services/mirror/rebuild/rebuild.js";
 import { RebuildReport } from "../../../services/mirror/rebuild/report.js";
 import type { RebuildRequest } from "../../../services/mirror/rebuild/request.js";
 import { readPackKeys } from "../../../services/replica/pack-keys.js";
@@ -24,7 +24,7 @@ export async function mirrored(client: SafefileClient): Promise<void> {
   await client.waitForMirror({ deadlineMs: WAIT_MS });
 }
 
-export interface Outcome extends Rebuilt {
+export interface Outcome extends RebuiltVolume {
   readonly root: string;
   readonly lines: readonly string[];
   readonly losses: readonly string[];
@@ -42,7 +42,9 @@ export class Origin {
   ) {}
 
   static async make(cleanup: Cleanup, { isEncrypted = false } = {}): Promise<Origin> {
-    const [base, root, mirror] = [await tempVolume(cleanup), await tempVolume(cleanup), await tempVolume(cleanup)];
+    const base = await tempVolume(cleanup);
+    const root = await tempVolume(cleanup);
+    const mirror = await tempVolume(cleanup);
     const keyFile = isEncrypted ? path.join(base, "key") : undefined;
     if (keyFile) await writeFile(keyFile, randomBytes(32).toString("hex"), { mode: 0o600 });
     return new Origin(base, root, mirror, (await startRedis({ cleanup })).url, keyFile);

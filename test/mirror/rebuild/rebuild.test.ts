@@ -9,7 +9,7 @@ import { AdminService, type SafefileClient } from "@safefile/client";
 import { setXattr } from "../../../services/volume/native.js";
 import { onDisk } from "../../../services/volume/on-disk.js";
 import { startProgram } from "../../demo/program.js";
-import { listOf } from "../../history/packs/shelf.js";
+import { listOf } from "../../history/packs/fixture.js";
 import { until } from "../../locks/leases/servers.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type AclEntry, ownerToGive, setAcl } from "../../support/rights.js";

@@ -21,7 +21,7 @@ export type Situation =
   | "created after forgetting";
 
 /** Where an actor is in its program, with its variables. Every program begins at "start". */
-export interface Place {
+export interface ProgramState {
   readonly at: string;
 }
 
@@ -36,7 +36,7 @@ export interface Context {
   readonly reached: Set<Situation>;
 }
 
-export type Moves<At extends Place> = Iterable<readonly [label: string, state: State, place: At]>;
+export type Moves<At extends ProgramState> = Iterable<readonly [label: string, state: State, place: At]>;
 
 /** Yields every step that it may take next. An actor that the search does not choose is frozen. */
-export type Actor<At extends Place> = (state: State, place: At, context: Context) => Moves<At>;
+export type Actor<At extends ProgramState> = (state: State, place: At, context: Context) => Moves<At>;

@@ -37,7 +37,8 @@ export function compact(state: State, plant: ColdPlant | undefined): State {
   const { manifest, records, covered } = state;
   const baton = batonOf(state);
   const withoutRecord = plus(manifest.passed, minus(covered, records.map(({ operation }) => operation).join("")));
-  let [packed, passed] = [manifest.packed, withoutRecord];
+  let packed = manifest.packed;
+  let passed = withoutRecord;
   const due = records.filter(({ operation }) => covered.includes(operation) && !passed.includes(operation));
   for (const change of due.sort((left, right) => left.epoch - right.epoch)) {
     // Without the barrier such a record is normal, so that mistake must show by the harm that it does.

@@ -3,7 +3,7 @@ import { NOTHING } from "../state.js";
 import type { Situation } from "./actor.js";
 import { lateBirth, lock, otherProgram, reader, retirer, writer } from "./actors.js";
 import { transaction } from "./claims.js";
-import { capturer, forgetter } from "./offers.js";
+import { capturer, forgetter } from "./reservations.js";
 import { type Operations, OUTSIDE, type State } from "./state.js";
 
 export const ACTORS = {
@@ -76,7 +76,8 @@ const retired = (state: State): State => ({
   manifest: { ...state.manifest, epochFloor: 1, packed: state.records, passed: "P" },
 });
 
-const [HOT, DELETED] = [hot("P"), hot(NOTHING)];
+const HOT = hot("P");
+const DELETED = hot(NOTHING);
 const COLD = retired(HOT);
 
 const of = (start: State, actors: string, mortal: Operations, ...reaches: Situation[]): ColdScenario => ({

@@ -1,5 +1,5 @@
 import type { Space, Step } from "../search.js";
-import { type Actor, DONE, type Moves, type Place, type Situation } from "./actor.js";
+import { type Actor, DONE, type Moves, type ProgramState, type Situation } from "./actor.js";
 import { checkpoint, close, compact } from "./background.js";
 import { check } from "./checks.js";
 import type { ColdPlant } from "./plants.js";
@@ -34,7 +34,7 @@ const nodeOf = (state: number, places: readonly number[]): Node => ({ state, pla
 /** The states of the model of cold paths. Many share their volume, so each check and each step is computed once. */
 export class ColdSpace implements Space<Node> {
   private readonly states = new Numbering<State>();
-  private readonly places = new Numbering<Place>();
+  private readonly places = new Numbering<ProgramState>();
   private readonly checked = new Set<number>();
   private readonly moves = new Map<string, (readonly [label: string, state: number, place: number])[]>();
   private readonly reached = new Set<Situation>();
@@ -77,16 +77,16 @@ export class ColdSpace implements Space<Node> {
     this.checked.add(state);
   }
 
-  private movesOf(me: string, state: State, place: Place): Moves<Place> {
+  private movesOf(me: string, state: State, place: ProgramState): Moves<ProgramState> {
     if (place.at === DONE.at) return [];
     if (!(me in ACTORS)) return this.background(state, place);
     const { plant, reached, scenario } = this;
     // An actor gets only places that it has yielded itself.
-    const actor = ACTORS[me as keyof typeof ACTORS] as unknown as Actor<Place>;
+    const actor = ACTORS[me as keyof typeof ACTORS] as unknown as Actor<ProgramState>;
     return actor(state, place, { me, plant, reached, isBirthInSteps: scenario.isBirthInSteps ?? false });
   }
 
-  private *background(state: State, place: Place): Moves<Place> {
+  private *background(state: State, place: ProgramState): Moves<ProgramState> {
     if (state.ended !== state.covered) yield ["checkpoint", checkpoint(state), place];
     if (state.covered !== state.manifest.passed) yield ["compaction", compact(state, this.plant), place];
     for (const each of this.scenario.mortal)

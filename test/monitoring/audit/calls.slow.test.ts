@@ -86,10 +86,8 @@ test("pages and times select each event once", async () => {
   const all = await eventsOf(ops, filter);
   assert.deepEqual(await eventsOf(ops, { ...filter, pageSize: 2 }), all);
   const time = all[5]?.eventTime;
-  const [early, late] = [
-    await eventsOf(ops, { ...filter, endTime: time }),
-    await eventsOf(ops, { ...filter, startTime: time }),
-  ];
+  const early = await eventsOf(ops, { ...filter, endTime: time });
+  const late = await eventsOf(ops, { ...filter, startTime: time });
   assert.deepEqual([...early, ...late], all);
   assert.deepEqual(late[0]?.eventTime, time);
 });
@@ -213,10 +211,8 @@ test("each change of a group has the entry and the rights of its own caller", as
       result.revision?.identity,
       events.filter(({ operationId }) => operationId === result.operationId).map(({ identity }) => identity),
     ]);
-    const [ofWeb, ofOps] = [
-      ["token:web", ["token:web"]],
-      ["", [""]],
-    ];
+    const ofWeb = ["token:web", ["token:web"]];
+    const ofOps = ["", [""]];
     assert.deepEqual(callers, [ofWeb, ofOps, ofWeb]);
     const refused = events.filter(({ reason }) => reason === ErrorReason.PERMISSION_DENIED);
     assert.deepEqual(

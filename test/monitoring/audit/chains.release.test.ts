@@ -17,7 +17,7 @@ import {
 } from "../../../services/monitoring/audit/segment.js";
 import { Trail } from "../../../services/monitoring/audit/trail.js";
 import { verifyTrail } from "../../../services/monitoring/audit/verifier.js";
-import { encodeHeader, type Frame } from "../../../services/storage/journal/frame.js";
+import { encodeFrameHeader, type Frame } from "../../../services/storage/journal/frame.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
@@ -39,7 +39,8 @@ async function open(t: TestContext, kind: "local" | "network" = "local") {
       .sort()
       .map((leaf) => path.join(directory, chain, leaf));
   const begin = async (calls: number) => {
-    const [chain, journal] = [ulid(), { end: { sequence: 0 } }];
+    const chain = ulid();
+    const journal = { end: { sequence: 0 } };
     const report = { anchored: () => undefined, written: () => undefined, failed: assert.ifError };
     const trail = new Trail(new Catalog(volume), chain, journal, LIMITS, report);
     const record = (count: number): Promise<string> => {
@@ -83,7 +84,7 @@ test("each manipulation is found, or is one that the manual says needs an anchor
       const { frames = [] } = (await readSegment(volume, segment)) ?? {};
       const id = incarnationBytes(incarnationOfChain(chain));
       const problemsWith = (some: readonly Frame[]): Promise<string> => {
-        const bytes = Buffer.concat(some.flatMap((each) => [encodeHeader(each, id), each.payload]));
+        const bytes = Buffer.concat(some.flatMap((each) => [encodeFrameHeader(each, id), each.payload]));
         writeFileSync(path.join(root, ".safefile", segment.name), bytes);
         return problems();
       };

@@ -4,7 +4,9 @@ import { nowMs } from "../../../services/monitoring/telemetry/clock.js";
 
 test("the clock agrees with the wall clock, adds a fraction of a millisecond, and follows when the wall clock is set", (t) => {
   const bracketed = () => {
-    const [before, now, after] = [Date.now(), nowMs(), Date.now()];
+    const before = Date.now();
+    const now = nowMs();
+    const after = Date.now();
     assert.ok(now >= before && now < after + 2, `${before} <= ${now} < ${after + 2}`);
     return now;
   };

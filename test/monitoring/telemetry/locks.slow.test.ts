@@ -5,8 +5,8 @@ import test from "node:test";
 import { isReason } from "@safefile/client";
 import { Leases } from "../../../services/locks/leases/leases.js";
 import { listAll } from "../../../services/locks/leases/view.js";
+import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { LIMITS as SHARED } from "../../locks/leases/servers.js";
-import { wish } from "../../locks/leases/wish.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type OtlpSink, type Span, startOtlpSink } from "../../support/otlp.js";
 import { startRedis } from "../../support/redis.js";
@@ -89,10 +89,10 @@ test("the stage `lock` records its wait and links to the holder's trace, and the
   const other = new Leases([redis.url], volumeId, LIMITS, safety, () => undefined);
   cleanup.defer(() => other.close());
   await other.voting();
-  const owner = { ...wish(NAME).owner, ...HOLDER, name: OWNER };
+  const owner = { ...leaseRequest(NAME).owner, ...HOLDER, name: OWNER };
   const gauge = (name: string): number | undefined => points(sink, name)[0]?.count;
 
-  const inTheWay = await other.acquire(wish(NAME, { owner }));
+  const inTheWay = await other.acquire(leaseRequest(NAME, { owner }));
   const first = client.write(NAME, Buffer.from("1"), { priority: 50 });
   await until("the first waits for the other replica", async () =>
     (await listAll(other.quorum)).some(({ state }) => state === "waiting"),
@@ -109,7 +109,7 @@ test("the stage `lock` records its wait and links to the holder's trace, and the
   await until("the lease is kept", () => gauge("safefile.lock.queue") === 0 && gauge("safefile.lock.leases") === 1);
 
   // The replica releases a lease that it merely keeps as soon as another one wants it.
-  const again = await other.acquire(wish(NAME, { owner }));
+  const again = await other.acquire(leaseRequest(NAME, { owner }));
   await until("nothing is kept", () => gauge("safefile.lock.leases") === 0);
   await assert.rejects(client.write(NAME, Buffer.from("4"), { lockWaitMs: 50 }), (error) =>
     isReason(error, "LOCK_TIMEOUT"),

@@ -150,7 +150,8 @@ test("Prometheus has data for every panel and rule, and raises alerts for real f
   execFileSync("promtool", ["check", "rules", fileOf(ALERTS)]);
   // This death raises the first alert.
   await (await startReplica({ cleanup, volume: world.volume, redis: [world.redis.url] })).kill();
-  const [cwd, address] = [await tempDir(cleanup), `127.0.0.1:${await freePort()}`];
+  const cwd = await tempDir(cleanup);
+  const address = `127.0.0.1:${await freePort()}`;
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "250ms", external_labels: { safefile_docs: "/manual" } },
     rule_files: [fileOf(ALERTS)],

@@ -18,7 +18,9 @@ import { connect, startWorld } from "../../support/world.js";
 import { eventually } from "./eventually.js";
 
 const WRITES = Number(process.env.SAFEFILE_TEST_REPORT_WRITES ?? 40);
-const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 const FAST = { SAFEFILE_REPORT_MS: "200", SAFEFILE_HEARTBEAT_MS: "200", SAFEFILE_DRAIN_GRACE_MS: "30000" };
 
 const reportOf = (client: SafefileClient, ms = HOUR) =>

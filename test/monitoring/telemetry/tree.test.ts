@@ -6,7 +6,8 @@ let nextId = 0;
 const TRACE_ID = "0af7651916cd43dd8448eb211c80319c";
 
 function span(name: string, fromMs: number, toMs: number, more: Partial<TraceSpan> = {}): TraceSpan {
-  const [startNs, endNs] = [BigInt(fromMs * 1e6), BigInt(toMs * 1e6)];
+  const startNs = BigInt(fromMs * 1e6);
+  const endNs = BigInt(toMs * 1e6);
   const ids = { traceId: TRACE_ID, spanId: String(++nextId), parentSpanId: "" };
   return { ...ids, name, startNs, endNs, attributes: {}, status: { code: 0 }, ...more };
 }
@@ -72,7 +73,8 @@ test("any trace from the network can be drawn, even with loops, missing parents,
   assert.equal(renderTrace([]), "");
   const loop = span("self", 0, 1);
   assert.match(renderTrace([{ ...loop, parentSpanId: loop.spanId }]), /^self /);
-  const [left, right] = [span("left", 0, 1), span("right", 0, 1)];
+  const left = span("left", 0, 1);
+  const right = span("right", 0, 1);
   const ring = [
     { ...left, parentSpanId: right.spanId },
     { ...right, parentSpanId: left.spanId },

@@ -29,7 +29,7 @@ async function begin(t: TestContext) {
   };
   const reader = await world.core({
     tamper: {
-      glance: async () => undefined,
+      statAndRead: async () => undefined,
       openRead: async (real, name) => {
         const handle = await real.openRead(name);
         // Keeps the stat from the time of opening, as if the reader had been paused right after it.

@@ -13,7 +13,7 @@ const HISTORIES = 2_000;
 const REPLICAS = ["01ARZ3NDEKTSV4RRFFQ69G5FA1", "01ARZ3NDEKTSV4RRFFQ69G5FA2", "01ARZ3NDEKTSV4RRFFQ69G5FA3"];
 
 /** Random numbers from 0 to 1, the same for the same seed (mulberry32). */
-function dice(seed: number): () => number {
+function rng(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -69,7 +69,7 @@ function history(random: () => number): Made[] {
 
 test("at any time, a path holds the revision of that time, or, where a clock was wrong, the last one dated by a right clock", async () => {
   for (let seed = 1; seed <= HISTORIES; seed++) {
-    const random = dice(seed);
+    const random = rng(seed);
     const made = history(random);
     const endMs = (made.at(-1)?.trueMs ?? 0) + HOUR_MS;
     const timeline = timelineOf(made);
@@ -137,7 +137,7 @@ function oldVolume(random: () => number) {
 
 test("a revision that an earlier version dated in the future counts as old as its replica's journal, and never as older than it is", async () => {
   for (let seed = 1; seed <= HISTORIES; seed++) {
-    const random = dice(seed);
+    const random = rng(seed);
     const { made, volume, endMs } = oldVolume(random);
     // The present version continues with right dates.
     const since = [1, 2, 3].map((hours) => ({ trueMs: endMs + hours * HOUR_MS, timeMs: endMs + hours * HOUR_MS }));

@@ -5,7 +5,7 @@ import nodePath from "node:path";
 import { type TestContext, test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ReadFileResponseSchema } from "#gen/file_ops_service_pb.js";
-import { type DownloadMessage, Reading } from "../../../services/api/reading.js";
+import { ContentSender, type DownloadMessage } from "../../../services/api/content-sender.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
@@ -19,7 +19,7 @@ async function begin(t: TestContext, options: CoreOptions = {}): Promise<{ world
 }
 
 async function read(core: Core, range: { offset: number; limit: number } = RANGE): Promise<DownloadMessage["part"][]> {
-  const reading = new Reading("volume", core.files, core.revisions, core.store);
+  const reading = new ContentSender("volume", core.files, core.revisions, core.store);
   const parts: DownloadMessage["part"][] = [];
   for await (const { part } of await reading.live({ ...RANGE, ...range })) parts.push(part);
   return parts;
@@ -85,7 +85,7 @@ test("a file changed by an outside program is not read in one step, and is repor
  */
 const LOOKS = { left: "stat", another: "list" } as const;
 
-for (const first of ["glance", "look"] as const)
+for (const first of ["statAndRead", "look"] as const)
   for (const whose of ["left", "another"] as const)
     test(`I2: a file replaced while it is read (${first} first, baton found by ${LOOKS[whose]}) is one whole revision`, async (t) => {
       let gate: PromiseWithResolvers<void> | undefined;
@@ -93,22 +93,22 @@ for (const first of ["glance", "look"] as const)
       const gated = async <T>(what: "stat" | "list", name: Name, look: () => Promise<T>): Promise<T> => {
         if (!gate || what !== LOOKS[whose] || !name.at.includes("/batons/")) return await look();
         looks += 1;
-        if (first === "glance") await gate.promise;
+        if (first === "statAndRead") await gate.promise;
         const found = await look();
         gate?.resolve();
         return found;
       };
       const { world, core } = await begin(t, {
         tamper: {
-          glance: async (real, path, bytesMax) => {
-            if (!gate || bytesMax === 0) return await real.glance(path, bytesMax);
+          statAndRead: async (real, path, bytesMax) => {
+            if (!gate || bytesMax === 0) return await real.statAndRead(path, bytesMax);
             const between = gate;
             if (first === "look") await between.promise;
-            const found = first === "glance" ? await real.glance(path, bytesMax) : undefined;
+            const found = first === "statAndRead" ? await real.statAndRead(path, bytesMax) : undefined;
             gate = undefined;
             await writer.write(PATH, "new");
             between.resolve();
-            return found ?? (await real.glance(path, bytesMax));
+            return found ?? (await real.statAndRead(path, bytesMax));
           },
           stat: (real, name) => gated("stat", name, () => real.stat(name)),
           list: (real, name) => gated("list", name, () => real.list(name)),
@@ -126,13 +126,13 @@ for (const first of ["glance", "look"] as const)
     });
 
 test("bytes that differ from the revision's hash are not sent from a read in one step", async (t) => {
-  let glances = 0;
+  let reads = 0;
   const { core } = await begin(t, {
     tamper: {
-      glance: async (real, path, bytesMax) => {
-        const found = await real.glance(path, bytesMax);
+      statAndRead: async (real, path, bytesMax) => {
+        const found = await real.statAndRead(path, bytesMax);
         if (!found || bytesMax === 0) return found;
-        glances += 1;
+        reads += 1;
         const bytes = Buffer.from(found.bytes);
         bytes[0]! ^= 1;
         return { ...found, bytes };
@@ -141,5 +141,5 @@ test("bytes that differ from the revision's hash are not sent from a read in one
   });
   await core.write(PATH, "text");
   assert.equal(textOf(await read(core)), "text");
-  assert.equal(glances, 1);
+  assert.equal(reads, 1);
 });

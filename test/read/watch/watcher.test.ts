@@ -5,10 +5,10 @@ import { Emitter } from "../../../services/model/emitter.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
-import { Chains } from "../../../services/read/watch/chains.js";
+import { ChangeChains } from "../../../services/read/watch/chains.js";
 import { Feed } from "../../../services/read/watch/feed.js";
 import { Inbox } from "../../../services/read/watch/inbox.js";
-import { covers, type WatchScope } from "../../../services/read/watch/scope.js";
+import { isInScope, type WatchScope } from "../../../services/read/watch/scope.js";
 import { type WatchEvent, Watcher } from "../../../services/read/watch/watcher.js";
 import { type Head, MissingRecordError } from "../../../services/storage/protocol/heads.js";
 
@@ -37,7 +37,7 @@ function history(newest: number, external?: number) {
     const record: Partial<OperationRecord> = { operation, timeMs: 0, labels: {}, changes: [change as PathChange] };
     return { record: record as OperationRecord, change: change as PathChange };
   };
-  return new Chains({ head: (path) => headAt(path, operationOf(newest)) }, { headAt, gapsOf: async () => [] });
+  return new ChangeChains({ head: (path) => headAt(path, operationOf(newest)) }, { headAt, gapsOf: async () => [] });
 }
 
 const hint = (sequence: number, revision: number, path = PATH): ChangeHint => ({
@@ -72,7 +72,7 @@ const LIMITS = { watchBufferMax: 10, watchHeartbeatMs: 5 };
 /** Watches from `from` and calls `add` when the watch is live. Returns all events until there are no more. */
 async function said(
   t: TestContext,
-  chains: Chains,
+  chains: ChangeChains,
   log: Log,
   add: (log: Log) => void,
   from?: FeedPosition,
@@ -178,7 +178,7 @@ test("the queue for a slow watcher is bounded, and one place in the log stands f
 
 test("a watch covers its path and the direct entries, or everything below", () => {
   const scope = (path: string, recursive: boolean): WatchScope => ({ path: path as FilePath, recursive });
-  const covered = (where: WatchScope, ...paths: string[]) => paths.map((path) => covers(where, path as FilePath));
+  const covered = (where: WatchScope, ...paths: string[]) => paths.map((path) => isInScope(where, path as FilePath));
   assert.deepEqual(covered(scope("", false), "a", "a/b"), [true, false]);
   assert.deepEqual(covered(scope("", true), "a", "a/b/c"), [true, true]);
   assert.deepEqual(covered(scope("a", false), "a", "a/b", "a/b/c", "ab", "b"), [true, true, false, false, false]);

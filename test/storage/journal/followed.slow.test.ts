@@ -20,7 +20,8 @@ const LIMITS = {
   recordBytesMax: 512 * 1024,
 };
 /** Each record has 10 kB, which makes four segments. */
-const [FIRST, LAST] = [2, 351];
+const FIRST = 2;
+const LAST = 351;
 const never = (error: unknown): never => assert.fail(String(error));
 
 const recordOf = (incarnation: IncarnationId, sequence: number): OperationRecord => ({
@@ -46,7 +47,8 @@ async function written(t: TestContext) {
     cleanup.defer(() => writer.close());
     return new Journals(volume, incarnation, writer, { ...LIMITS, recordsCachedBytesMax: 1 });
   };
-  const [theirs, ours] = [await journalsOf(), await journalsOf()];
+  const theirs = await journalsOf();
+  const ours = await journalsOf();
   const places: Appended[] = [];
   // Operations reach the journal in another order than they began.
   for (let at = FIRST; at <= LAST; at++) places[at ^ 1] = await theirs.append(recordOf(theirs.incarnation, at ^ 1));

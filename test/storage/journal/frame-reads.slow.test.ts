@@ -54,7 +54,8 @@ test("I14: payloads share a buffer only if that is allowed, and if they fill hal
 
 test("I14: a pass over many records keeps only the last ones, and pushes no other out of the cache", async (t) => {
   const world = await World.start(t);
-  const [writer, { journals }] = [await world.core(), await world.core({ config: { recordsCachedBytesMax: 100_000 } })];
+  const writer = await world.core();
+  const { journals } = await world.core({ config: { recordsCachedBytesMax: 100_000 } });
   const wanted = [];
   for (let number = 0; number < 20; number++) {
     const intent = toWrite(`file-${number}`, Buffer.alloc(16_384, number));

@@ -66,7 +66,8 @@ async function start(t: TestContext, packed = NOTHING_PACKED) {
     );
     return { incarnation, writer, journals, damages };
   };
-  const [theirs, ours] = [await journalsOf(real), await journalsOf(counting)];
+  const theirs = await journalsOf(real);
+  const ours = await journalsOf(counting);
   const fileOf = (segment: number): string =>
     path.join(root, ".safefile/journal", theirs.incarnation, `${String(segment).padStart(8, "0")}.log`);
   return { root, reads, theirs, ours, fileOf };
@@ -151,7 +152,8 @@ test("I9: a read of many records leaves out the missing, the misplaced and the d
 
 test("aborts of other replicas' operations are listed until those replicas have ended, and own aborts are not", async (t) => {
   const { ours, theirs } = await start(t);
-  const [one, two] = [operationId(theirs.incarnation, 1), operationId(theirs.incarnation, 2)];
+  const one = operationId(theirs.incarnation, 1);
+  const two = operationId(theirs.incarnation, 2);
   const own = operationId(ours.incarnation, 1);
   for (const operation of [one, own, two]) await ours.journals.abort(operation, "a test");
   assert.deepEqual(ours.journals.foreignAborts, [one, two]);

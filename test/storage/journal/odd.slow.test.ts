@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
 import { type IncarnationId, incarnationBytes, operationId } from "../../../services/model/operation.js";
 import type { OperationRecord } from "../../../services/model/record.js";
-import { decodeFrame, encodeHeader, FrameType } from "../../../services/storage/journal/frame.js";
+import { decodeFrame, encodeFrameHeader, FrameType } from "../../../services/storage/journal/frame.js";
 import { Journals } from "../../../services/storage/journal/journals.js";
 import { JournalCorruptError, JournalReader } from "../../../services/storage/journal/reader.js";
 import { type Appended, JournalWriter } from "../../../services/storage/journal/writer.js";
@@ -164,7 +164,7 @@ test("I9: a record that declares more durable than came before it is corruption"
   const { incarnation } = theirs;
   const frames = [0, 2].map((durableSequence, at) => {
     const frame = { type: FrameType.abort, sequence: at + 1, durableSequence, payload: Buffer.from("x") };
-    return Buffer.concat([encodeHeader(frame, incarnationBytes(incarnation)), frame.payload]);
+    return Buffer.concat([encodeFrameHeader(frame, incarnationBytes(incarnation)), frame.payload]);
   });
   await writeFile(path.join(directory, "00000001.log"), Buffer.concat(frames));
   const reader = new JournalReader(real, incarnation, LIMITS.recordBytesMax, "following");
@@ -177,7 +177,7 @@ test("I9: a record that declares more durable than came before it is corruption"
 async function forged(directory: string, incarnation: IncarnationId, frames: readonly Forged[]): Promise<void> {
   const bytes = frames.map(([sequence, durableSequence, text = "x"]) => {
     const frame = { type: FrameType.abort, sequence, durableSequence, payload: Buffer.from(text) };
-    return Buffer.concat([encodeHeader(frame, incarnationBytes(incarnation)), frame.payload]);
+    return Buffer.concat([encodeFrameHeader(frame, incarnationBytes(incarnation)), frame.payload]);
   });
   await writeFile(path.join(directory, "00000001.log"), Buffer.concat(bytes));
 }
@@ -290,7 +290,7 @@ test("I9: a later record that declares nothing durable does not reveal the recor
 test("a frame without a payload at the end of the bytes is complete", () => {
   const id = incarnationBytes(ulid() as IncarnationId);
   const frame = { type: FrameType.end, sequence: 2, durableSequence: 1, payload: new Uint8Array() };
-  const bytes = encodeHeader(frame, id);
+  const bytes = encodeFrameHeader(frame, id);
   assert.partialDeepStrictEqual(decodeFrame(bytes, 0, id, 100), {
     type: FrameType.end,
     sequence: 2,
@@ -298,7 +298,7 @@ test("a frame without a payload at the end of the bytes is complete", () => {
   });
   assert.equal(decodeFrame(bytes.subarray(0, -1), 0, id, 100), "short");
   const large = { ...frame, payload: Buffer.alloc(101) };
-  assert.equal(decodeFrame(Buffer.concat([encodeHeader(large, id), large.payload]), 0, id, 100), undefined);
+  assert.equal(decodeFrame(Buffer.concat([encodeFrameHeader(large, id), large.payload]), 0, id, 100), undefined);
 });
 
 test("a record larger than one read is read completely", async (t) => {

@@ -24,7 +24,8 @@ test("a journal is resolved up to the record before the oldest open operation", 
   const writer = { end: endAt(2) };
   const settled = new OpenOperations(writer);
   assert.deepEqual(settled.end, endAt(2));
-  const [early, late] = [settled.begin(), settled.begin()];
+  const early = settled.begin();
+  const late = settled.begin();
   writer.end = endAt(5);
   // The places of their records are not known yet. They cannot lie before what was durable when the operations began.
   assert.deepEqual(settled.end, endAt(2));
@@ -41,7 +42,8 @@ test("a journal is resolved up to the record before the oldest open operation", 
 test("the oldest record counts, whichever operation began first", () => {
   const writer = { end: endAt(0) };
   const settled = new OpenOperations(writer);
-  const [first, second] = [settled.begin(), settled.begin()];
+  const first = settled.begin();
+  const second = settled.begin();
   writer.end = endAt(9);
   first.journaled(appendedAt(8));
   second.journaled(appendedAt(3));

@@ -141,14 +141,14 @@ test("I10: a segment whose name is not durable takes no record", async (t) => {
 });
 
 /** A copy-on-write file system, which writes nothing in place. It takes `takenBytes` more bytes before it is full. */
-function copying(room: { isFull: boolean; takenBytes: number }): Tamper {
+function copying(space: { isFull: boolean; takenBytes: number }): Tamper {
   return {
     create: async (real, ...call): Promise<Handle> => {
       const handle = await real.create(...call);
       const writeAll = handle.writeAll.bind(handle);
       handle.writeAll = async (buffers, position) => {
-        if (!room.isFull) return writeAll(buffers, position);
-        if (room.takenBytes > 0) await writeAll([Buffer.concat(buffers).subarray(0, room.takenBytes)], position);
+        if (!space.isFull) return writeAll(buffers, position);
+        if (space.takenBytes > 0) await writeAll([Buffer.concat(buffers).subarray(0, space.takenBytes)], position);
         throw ioError("ENOSPC");
       };
       return handle;
@@ -158,15 +158,15 @@ function copying(room: { isFull: boolean; takenBytes: number }): Tamper {
 
 for (const takenBytes of [0, 10, 44, 60])
   test(`I11: records for which a copy-on-write file system has no room are refused and removed (${takenBytes} bytes taken)`, async (t) => {
-    const room = { isFull: false, takenBytes };
-    const { append, texts, left, writer } = await open(t, copying(room));
+    const space = { isFull: false, takenBytes };
+    const { append, texts, left, writer } = await open(t, copying(space));
     await append("one");
-    room.isFull = true;
+    space.isFull = true;
     const refused = await Promise.allSettled([append("two"), append("three"), append("four", "reserve")]);
     for (const each of refused) assert.equal((each as PromiseRejectedResult).reason.code, "ENOSPC");
     assert.deepEqual(await texts(), ["one"]);
     assert.deepEqual(left, []);
-    room.isFull = false;
+    space.isFull = false;
     assert.equal((await append("five")).sequence, 2);
     assert.deepEqual(await texts(), ["one", "five"]);
     assert.equal(writer.end.bytes, 44 + 45);

@@ -32,7 +32,7 @@ async function born(batons: Batons): Promise<Baton> {
     ({ last }) => ({ owner: last, last }),
   );
   batons.forgetGuesses();
-  const baton = await batons.look(PATH);
+  const baton = await batons.probe(PATH);
   assert(baton);
   return baton;
 }
@@ -46,7 +46,7 @@ test("a replica guesses a baton only where it has seen the baton finished", asyn
   assert.equal(batons.guess(HASH), undefined, "its owner is at work");
   assert.equal(await batons.move(held, finished(held)), true);
   assert.deepEqual(batons.guess(HASH), finished(held));
-  assert.deepEqual(await batons.look(PATH), finished(held));
+  assert.deepEqual(await batons.probe(PATH), finished(held));
 });
 
 test("a stale guess moves no baton and is forgotten", async (t) => {
@@ -55,11 +55,11 @@ test("a stale guess moves no baton and is forgotten", async (t) => {
   await ours.move({ ...held, epoch: 1, owner: "-" as OperationId }, held);
   await ours.move(held, finished(held));
   const guess = ours.guess(HASH) as Baton;
-  const seen = (await theirs.look(PATH)) as Baton;
+  const seen = (await theirs.probe(PATH)) as Baton;
   await theirs.move(seen, taken(seen, SECOND));
   assert.equal(await ours.move(guess, taken(guess, FIRST)), false);
   assert.equal(ours.guess(HASH), undefined);
-  assert.deepEqual(await ours.look(PATH), taken(seen, SECOND));
+  assert.deepEqual(await ours.probe(PATH), taken(seen, SECOND));
 });
 
 /** Counts the listings of directories, which cost more than a stat of one name. */
@@ -82,7 +82,8 @@ for (const kind of ["local", "network"] as const)
     cleanup.defer(() => real.close());
     await openFormat(real);
     const { volume, listed } = counting(real);
-    const [reader, writer] = [new Batons(volume, NOTHING_RETIRED, 10), new Batons(real, NOTHING_RETIRED, 10)];
+    const reader = new Batons(volume, NOTHING_RETIRED, 10);
+    const writer = new Batons(real, NOTHING_RETIRED, 10);
     assert.equal(await reader.see(PATH), undefined);
     const first = await born(writer);
     assert.deepEqual(await reader.see(PATH), first);

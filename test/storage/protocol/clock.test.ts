@@ -13,7 +13,7 @@ test("a replica with a wrong clock dates no change before its request, however l
     stat: async () => ({ ctimeNs: BigInt(volumeMs) * 1_000_000n }),
   } as unknown as Volume;
   const clock = new Clock(volume, "own" as IncarnationId, { differs() {}, agrees() {}, ahead() {} });
-  await clock.look();
+  await clock.check();
   // The time that passed between the touch and its answer.
   volumeMs += 4_000;
   assert.equal(await clock.nowMs(), volumeMs);

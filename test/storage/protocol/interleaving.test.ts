@@ -12,12 +12,12 @@ import type { OperationRecord, PathChange } from "../../../services/model/record
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { Attempt } from "../../../services/storage/protocol/attempt.js";
 import { Batons } from "../../../services/storage/protocol/batons.js";
+import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
-import { laneCounts } from "../../../services/storage/protocol/lane/counts.js";
 import { stagingOf } from "../../../services/storage/protocol/names.js";
 import { Resolver } from "../../../services/storage/protocol/resolver.js";
 import { Takeover } from "../../../services/storage/protocol/takeover.js";
-import { historyOf } from "../../../services/storage/recovery/history.js";
+import { commitHistoryOf } from "../../../services/storage/recovery/history.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../../services/volume/volume.js";
 import { MemoryManifest } from "./memory-manifest.js";
@@ -45,7 +45,7 @@ class Shared {
   readonly records = new Map<OperationId, OperationRecord>();
   readonly aborted = new Set<OperationId>();
   readonly told = new Map<OperationId, "COMMITTED" | "NOT_COMMITTED">();
-  /** What an operation of kind `look` found as the last operation of the path that it did not write. */
+  /** What an operation of kind `probe` found as the last operation of the path that it did not write. */
   readonly looked = new Map<OperationId, { target: FilePath; last: OperationId }>();
   readonly packed = { mayHave: () => false };
   /** No other program writes here, so no publisher may take a file for that of one. */
@@ -98,8 +98,8 @@ async function write(
   const takeover = new Takeover(batons, resolver, async () => assert.fail("no redos"));
   const attempt = new Attempt({ volume, journals, batons, resolver, takeover }, operation, parts, checks);
   try {
-    const { files, looks } = await attempt.enter(NEVER);
-    const [held] = looks;
+    const { files, probes } = await attempt.enter(NEVER);
+    const [held] = probes;
     if (held?.live) {
       await using live = held.live;
       const now = await volume.stat(live);
@@ -214,7 +214,7 @@ function checkLooks(shared: Shared, newest: (target: FilePath) => OperationId): 
 
 /** If the power failed now, replay must agree with every outcome that a caller was given (I1, I5). */
 function checkReplay(shared: Shared): void {
-  const { paths } = historyOf([...shared.records.values()], shared.aborted);
+  const { paths } = commitHistoryOf([...shared.records.values()], shared.aborted);
   for (const [operation, outcome] of shared.told)
     for (const { path: target } of shared.records.get(operation)?.changes ?? [])
       assert.equal(
@@ -289,7 +289,7 @@ async function run(seed: number): Promise<number> {
       scheduler.start(actor, async () => {
         for (const { operation, kind, target, rest } of plan) {
           for (let call = 0; call < rest; call++) await scheduler.turn(actor);
-          if (retires && (await batons.look(target))?.isCold) warmed += 1;
+          if (retires && (await batons.probe(target))?.isCold) warmed += 1;
           manifest.open.add(operation);
           await write(gated, shared, batons, operation, kind, target);
           manifest.open.delete(operation);
@@ -311,9 +311,9 @@ test(`I3/I5/I17: ${RUNS} random interleavings of the file-system calls of severa
   let steps = 0;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) steps += await run(seed);
   t.diagnostic(
-    `${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls, ${laneCounts.finished} finished on the lane, ${warmed} on cold paths`,
+    `${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls, ${fastPathCounts.finished} finished on the lane, ${warmed} on cold paths`,
   );
   assert(warmed >= RUNS / RETIRING_EVERY / 4, `only ${warmed} changes of cold paths`);
-  assert(laneCounts.finished > RUNS / 2);
+  assert(fastPathCounts.finished > RUNS / 2);
   assert(steps > RUNS * 20);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
-import { laneCounts } from "../../../services/storage/protocol/lane/counts.js";
+import { fastPathCounts } from "../../../services/storage/protocol/fast-path/counts.js";
 import { ioError, type Tamper, World } from "../../support/core.js";
 
 const FILE = "f" as FilePath;
@@ -13,10 +13,11 @@ const config = { volumeKind: "network", batonKeepMs: 600_000 } as const;
 async function keeping(t: TestContext) {
   const world = await World.start(t);
   const tamper: Tamper = {};
-  const [one, other] = [await world.core({ config, tamper }), await world.core({ config })];
+  const one = await world.core({ config, tamper });
+  const other = await world.core({ config });
   await one.write(FILE, "same");
   const { operation } = await one.write(FILE, "same");
-  const baton = await other.batons.look(FILE);
+  const baton = await other.batons.probe(FILE);
   assert(baton && !isFinished(baton), "the baton is not kept");
   return { world, tamper, one, other, operation };
 }
@@ -62,7 +63,11 @@ test("I1: a survivor passes on the kept baton of a replica that died after a che
   await one.announced();
   await one.checkpointer.run();
   await other.survivor.end(one.incarnation.id);
-  assert.equal((await other.batons.look(FILE))?.last, operation, "I1: the baton does not name the acknowledged change");
+  assert.equal(
+    (await other.batons.probe(FILE))?.last,
+    operation,
+    "I1: the baton does not name the acknowledged change",
+  );
 });
 
 test("I1: an incarnation closes only when its kept batons are passed on", async (t) => {
@@ -72,7 +77,7 @@ test("I1: an incarnation closes only when its kept batons are passed on", async 
   assert.equal((await one.files.stat(FILE)).revision, 2, "reads go on");
   delete tamper.rename;
   assert(await one.survivor.closeOwn());
-  assert.equal((await other.batons.look(FILE))?.last, operation);
+  assert.equal((await other.batons.probe(FILE))?.last, operation);
 });
 
 test("a baton is passed on after batonKeepMs, and again if that fails", async (t) => {
@@ -103,13 +108,13 @@ test("I1/I3: on a local volume the lane keeps batons only under load, and their 
   await writeAll();
   for (const path of paths) await one.write(path, "same");
   assert.deepEqual(kept(), []);
-  const before = laneCounts.onThread;
+  const before = fastPathCounts.onThread;
   await writeAll();
   await writeAll();
-  assert.equal(laneCounts.onThread - before, 2 * paths.length);
+  assert.equal(fastPathCounts.onThread - before, 2 * paths.length);
   const [read, taken, left] = kept();
   assert(read && taken && left, "no batons are kept");
-  assert.deepEqual(await other.batons.look(left), one.batons.kept.get(pathHash(left)));
+  assert.deepEqual(await other.batons.probe(left), one.batons.kept.get(pathHash(left)));
   for (const core of [other, one]) assert.equal((await core.files.stat(read)).revision, 4);
   assert(!kept().includes(read));
   await other.write(taken, "fifth", "", { ifRevision: 4 });

@@ -5,7 +5,7 @@ import { batonDirectory, batonName, isFinished, newestBaton } from "../../../ser
 import type { ColdGuess, ColdPaths } from "../../../services/storage/protocol/cold-paths.js";
 import { succeeded, type Volume } from "../../../services/volume/volume.js";
 
-const BARRIER_LOOKS_MAX = 20;
+const BARRIER_POLLS_MAX = 20;
 
 /** The manifest, the head tables and the barrier, for writers whose journals are in memory too. */
 export class MemoryManifest implements ColdPaths {
@@ -58,7 +58,7 @@ export class MemoryManifest implements ColdPaths {
     this.epochFloor = Math.max(this.epochFloor, baton.epoch);
     const earlier = [...this.open];
     for (let looks = 0; earlier.some((operation) => this.open.has(operation)); looks++) {
-      if (looks === BARRIER_LOOKS_MAX) return;
+      if (looks === BARRIER_POLLS_MAX) return;
       await volume.stat(volume.control(this.witness));
     }
     await this.compact(volume);

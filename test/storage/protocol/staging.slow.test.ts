@@ -40,7 +40,8 @@ test("I7: a replica learns that it is dead from the first directory that a survi
   const tamper: Tamper = {
     removeDirectory: (real, name) => (++removed === 2 ? Promise.reject(ioError("EIO")) : real.removeDirectory(name)),
   };
-  const [slow, survivor] = [await world.core({ config }), await world.core({ config, tamper })];
+  const slow = await world.core({ config });
+  const survivor = await world.core({ config, tamper });
   assert(await slow.incarnation.beat());
   await assert.rejects(survivor.survivor.end(slow.incarnation.id), { code: "EIO" });
   assert(!(await slow.incarnation.beat()));

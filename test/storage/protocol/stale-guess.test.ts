@@ -64,7 +64,7 @@ test("I5: a committed change succeeds even if the first attempt to pass its bato
   const { record } = await core.write("f", "two");
   assert.equal(failures, 1);
   assert.equal(record?.changes[0]?.revision, 2);
-  const baton = await core.batons.look("f" as FilePath);
+  const baton = await core.batons.probe("f" as FilePath);
   assert.equal(baton && isFinished(baton) && baton.last, record?.operation);
   const { record: next } = await core.write("f", "three");
   assert.deepEqual([next?.changes[0]?.revision, next?.changes[0]?.external], [3, undefined]);

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
-import { historyOf } from "../../../services/storage/recovery/history.js";
+import { commitHistoryOf } from "../../../services/storage/recovery/history.js";
 import { fc } from "../../support/properties.js";
-import { type Fate, History, INCARNATIONS, PATHS, type Remains } from "./journal-model.js";
+import { History, INCARNATIONS, type Outcome, PATHS, type Remains } from "./journal-model.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_HISTORIES ?? 4000);
 
@@ -14,7 +14,7 @@ type Step =
       readonly does: "operate";
       readonly by: number;
       readonly paths: number[];
-      readonly fate: Fate;
+      readonly fate: Outcome;
       readonly other: number;
     }
   | { readonly does: "checkpoint"; readonly by: number; readonly isCutOff: boolean }
@@ -22,12 +22,12 @@ type Step =
 
 const who = fc.integer({ min: 0, max: INCARNATIONS.length - 1 });
 const paths = fc.uniqueArray(fc.integer({ min: 0, max: PATHS.length - 1 }), { minLength: 1, maxLength: 2 });
-const fates: Fate[] = ["commits", "commits", "commits", "slow", "aborts", "stopped", "rescued", "unrecorded"];
+const outcomes: Outcome[] = ["commits", "commits", "commits", "slow", "aborts", "stopped", "rescued", "unrecorded"];
 const operate = fc.record({
   does: fc.constant("operate" as const),
   by: who,
   paths,
-  fate: fc.constantFrom(...fates),
+  fate: fc.constantFrom(...outcomes),
   other: who,
 });
 const steps: fc.Arbitrary<Step[]> = fc.array(
@@ -54,7 +54,7 @@ async function compare(history: History, remains: Remains): Promise<{ context: n
   const bounded = (await remains.read("unresolved")).history();
   const context = remains.found;
   const whole = (await remains.read("all")).history();
-  const byRecords = historyOf(history.records, history.aborted);
+  const byRecords = commitHistoryOf(history.records, history.aborted);
   assert.deepEqual(new Set(bounded.leftOut), new Set(whole.leftOut), "what is left out");
   for (const operation of byRecords.leftOut) assert(whole.leftOut.includes(operation), `${operation} is back`);
   for (const [path, { chain, head, epoch }] of bounded.paths) {
@@ -128,11 +128,11 @@ test(`I7: a replay that is interrupted and repeated decides the same, for ${RUNS
 });
 
 test("I5: a resolved operation with a later epoch rules out an unresolved one with an earlier epoch", async () => {
-  for (const fate of ["commits", "aborts"] as const) {
+  for (const outcome of ["commits", "aborts"] as const) {
     const history = new History();
     history.operate(0, [0], "commits", 0);
     const stopped = history.operate(1, [0], "stopped", 0) as OperationId;
-    history.operate(0, [0], fate, 0);
+    history.operate(0, [0], outcome, 0);
     history.checkpoint(0);
     const remains = history.cut(() => 0);
     await compare(history, remains);

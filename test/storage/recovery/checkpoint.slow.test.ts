@@ -103,7 +103,8 @@ test("a volume from a version without checkpoints gets them", async (t) => {
 test("an operation that was handed to the journal stays open until it is resolved, even before its position is known", () => {
   const writer = { end: { sequence: 4, segment: 1, offset: 400, bytes: 400 } };
   const settled = new OpenOperations(writer);
-  const [first, second] = [settled.begin(), settled.begin()];
+  const first = settled.begin();
+  const second = settled.begin();
   writer.end = { sequence: 9, segment: 2, offset: 50, bytes: 900 };
   assert.equal(settled.end.sequence, 4, "both may be any of those that became durable");
   const at = { incarnation: "" as never, segment: 2, offset: 0, bytesBefore: 850 };
@@ -385,7 +386,7 @@ test("the next writer finishes a repair that a replayer left unfinished, and rea
   const replayer = await afterCut(root);
   await replayer.core.replay.runIfNeeded();
   const { batons, incarnation } = replayer.core;
-  const seen = await batons.look("f" as FilePath);
+  const seen = await batons.probe("f" as FilePath);
   assert(seen);
   await batons.move(seen, { ...seen, epoch: seen.epoch + 1, owner: incarnation.nextRedo() });
   const other = await afterCut(root);

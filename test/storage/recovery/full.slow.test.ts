@@ -11,17 +11,17 @@ const LARGE = "large ".repeat(5_000);
 
 /** A volume that has room for small files only, until `empty` is called. */
 function fullVolume(): { tamper: Tamper; empty(): void } {
-  let roomBytes = 1_000;
+  let spaceBytes = 1_000;
   return {
     empty: () => {
-      roomBytes = Number.POSITIVE_INFINITY;
+      spaceBytes = Number.POSITIVE_INFINITY;
     },
     tamper: {
       create: async (real, name) => {
         const handle = await real.create(name);
         const fillReal = handle.fill.bind(handle);
         handle.fill = async (bytes, attributes) => {
-          if (bytes.length > roomBytes) throw ioError("ENOSPC");
+          if (bytes.length > spaceBytes) throw ioError("ENOSPC");
           return await fillReal(bytes, attributes);
         };
         return handle;

@@ -67,11 +67,11 @@ for (const survivor of ["has aborted the first record", "has written the final c
     await core.write(LOG, "0");
     disk.sync();
     isArmed = true;
-    const [first, , carrier] = await Promise.all(await queued(core, TAILS.map(toAppend)));
-    assert.ok(first && carrier && cut);
+    const [first, , leader] = await Promise.all(await queued(core, TAILS.map(toAppend)));
+    assert.ok(first && leader && cut);
     const next = await found(await cut);
     await next.incarnation.enter();
-    if (survivor.includes("aborted")) await next.journals.abort(carrier.operation, "slow", [first.operation]);
+    if (survivor.includes("aborted")) await next.journals.abort(leader.operation, "slow", [first.operation]);
     else
       for await (const scanned of next.journals.scan(core.incarnation.id))
         if (scanned.type === "operation" && scanned.record.operation === first.operation)

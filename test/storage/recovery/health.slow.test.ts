@@ -17,7 +17,9 @@ const FILES = 300;
 
 test("I14: during a replay, health checks are answered and all other calls are refused, so that no unrecovered file is served", async (t) => {
   const cleanup = Cleanup.of(t);
-  const [volume, redis, port] = [await tempVolume(cleanup), await startRedis({ cleanup }), await freePort()];
+  const volume = await tempVolume(cleanup);
+  const redis = await startRedis({ cleanup });
+  const port = await freePort();
   const env = { SAFEFILE_LISTEN: `127.0.0.1:${port}`, SAFEFILE_CHECKPOINT_MS: "3600000" };
   const first = await startReplica({ cleanup, volume, redis: [redis.url], env });
   const client = new SafefileClient({ address: first.address });

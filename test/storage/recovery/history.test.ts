@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { HistoryError, historyOf, type Recorded } from "../../../services/storage/recovery/history.js";
+import { commitHistoryOf, HistoryError, type Recorded } from "../../../services/storage/recovery/history.js";
 import { fc } from "../../support/properties.js";
 
 const PATHS = ["p", "q"] as FilePath[];
@@ -84,7 +84,7 @@ test("I1: in random runs, a replay keeps exactly the operations that the protoco
       const shuffled = records.map((record) => ({ record, at: order.next().value as number }));
       const read = shuffled.sort((left, right) => left.at - right.at).map(({ record }) => record);
       const expected = byTheRule(records, aborted);
-      const { paths } = historyOf(read, aborted);
+      const { paths } = commitHistoryOf(read, aborted);
       for (const path of PATHS) assert.deepEqual(paths.get(path)?.chain ?? [], expected.get(path));
     }),
     { numRuns: 3000 },
@@ -95,7 +95,7 @@ test("I1/I5: a replay keeps every committed operation and no aborted one", () =>
   fc.assert(
     fc.property(steps, (run) => {
       const { records, aborted, chains } = play(run);
-      const { paths, leftOut } = historyOf(records, aborted);
+      const { paths, leftOut } = commitHistoryOf(records, aborted);
       for (const [at, path] of PATHS.entries()) {
         const kept = paths.get(path)?.chain ?? [];
         for (const operation of chains[at] ?? [])
@@ -114,5 +114,5 @@ test("a history with a missing record in the middle is refused", () => {
     { paths: [0], fate: "commits" },
     { paths: [0], fate: "commits" },
   ]);
-  assert.throws(() => historyOf([records[0] as Recorded, records[2] as Recorded], new Set()), HistoryError);
+  assert.throws(() => commitHistoryOf([records[0] as Recorded, records[2] as Recorded], new Set()), HistoryError);
 });

@@ -43,7 +43,7 @@ interface Life {
  * What becomes of an operation once its record is durable. `slow` is committed, but its own replica never learns of it.
  * `stopped` was fenced by a rival, and its own replica never learns of it either. `rescued` was aborted by a survivor.
  */
-export type Fate = "commits" | "slow" | "aborts" | "stopped" | "rescued" | "unrecorded";
+export type Outcome = "commits" | "slow" | "aborts" | "stopped" | "rescued" | "unrecorded";
 
 /** Journals, checkpoints and baton names as the protocol writes them, with every name that a baton ever had. */
 export class History {
@@ -65,7 +65,7 @@ export class History {
   private operations = 0;
 
   /** Runs one operation, from taking its batons to its end. */
-  operate(by: number, paths: readonly number[], fate: Fate, survivor: number): OperationId | undefined {
+  operate(by: number, paths: readonly number[], outcome: Outcome, survivor: number): OperationId | undefined {
     const life = this.lives[by] as Life;
     if (life.isOver) return undefined;
     this.operations += 1;
@@ -82,21 +82,21 @@ export class History {
         this.names[at]?.push({ ...taken, owner: last ?? taken.last, last: last ?? taken.last });
       }
     };
-    if (fate === "unrecorded") {
+    if (outcome === "unrecorded") {
       passOn();
       return operation;
     }
     life.journal.push({ type: "operation", record: { operation, changes } });
     life.open.set(operation, life.journal.length);
-    if (fate === "commits" || fate === "slow") {
+    if (outcome === "commits" || outcome === "slow") {
       this.committed.add(operation);
       passOn(operation);
-      if (fate === "commits") life.open.delete(operation);
-    } else if (fate === "aborts") {
+      if (outcome === "commits") life.open.delete(operation);
+    } else if (outcome === "aborts") {
       this.abort(life, operation);
       passOn();
       life.open.delete(operation);
-    } else if (fate === "rescued") {
+    } else if (outcome === "rescued") {
       const other = this.lives[survivor] as Life;
       if (!other.isOver && other !== life) this.abort(other, operation);
       passOn();
@@ -127,7 +127,8 @@ export class History {
 
   /** Like a survivor: aborts what the dead replica left undecided, syncs, writes the final checkpoint. */
   end(dead: number, survivor: number): void {
-    const [life, by] = [this.lives[dead] as Life, this.lives[survivor] as Life];
+    const life = this.lives[dead] as Life;
+    const by = this.lives[survivor] as Life;
     if (life === by || life.isOver || by.isOver) return;
     for (const operation of life.open.keys())
       if (!this.committed.has(operation) && !this.aborted.has(operation)) this.abort(by, operation);

@@ -79,7 +79,8 @@ test("I7: a survivor completes the births of batons that a dead replica left at 
   const world = await World.start(t);
   const dead = await world.core({ format: 2 });
   const birth = (name: string) => `${dead.incarnation.nextOperation()}.${pathHash(name as FilePath)}`;
-  const [announced, second] = [birth("announced"), birth("second")];
+  const announced = birth("announced");
+  const second = birth("second");
   const foreign = [`${dead.incarnation.id}.notes`, `${dead.incarnation.id}.7.short`];
   for (const name of foreign) await writeFile(inControl(world, "births", name), "x");
   await writeFile(inControl(world, "births", announced), `births/${announced}`);

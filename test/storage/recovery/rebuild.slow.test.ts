@@ -27,7 +27,8 @@ test("I8: a path with more revisions than fit into one batch is rebuilt complete
 
 test("I8: a replica that found the index missing leaves it alone when another has rebuilt it meanwhile", async (t) => {
   const world = await World.start(t);
-  const [late, other] = [await world.core(), await world.core()];
+  const late = await world.core();
+  const other = await world.core();
   await other.write("f", "one");
   await other.announced();
   await flush(world.redis);
@@ -73,7 +74,7 @@ test("I18: a rebuild reports a baton that names a missing record, and makes a lo
   const world = await World.start(t);
   const core = await world.core();
   for (const name of ["f", "g"]) await core.write(name, "one");
-  const seen = await core.batons.look(F);
+  const seen = await core.batons.probe(F);
   assert(seen);
   const lost = `${core.incarnation.id}.999` as OperationId;
   await core.batons.move(seen, { ...seen, owner: lost, last: lost });
@@ -82,7 +83,7 @@ test("I18: a rebuild reports a baton that names a missing record, and makes a lo
   const directory = path.join(world.root, ".safefile/batons", pathHash(F).slice(0, 2), pathHash(F));
   for (const name of await readdir(directory)) await rm(path.join(directory, name));
   assert.equal((await core.rebuild.run()).revisions, 2);
-  assert.equal((await core.batons.look(F))?.last, seen.last);
+  assert.equal((await core.batons.probe(F))?.last, seen.last);
 });
 
 test("I8: after Redis is restored from an older state, a replica indexes its own changes again, and those of the replica that it ended", async (t) => {
@@ -111,15 +112,15 @@ test("I8: after Redis is restored from an older state, a replica indexes its own
   cleanup.defer(() => client.disconnect());
   const ready = `safefile:{${core.volumeId}}:ready`;
   const built = (await client.getdel(ready)) ?? "";
-  assert.equal(await core.resender.look(), 0, "what is missing is rebuilt, not repaired");
+  assert.equal(await core.resender.poll(), 0, "what is missing is rebuilt, not repaired");
   await client.set(ready, built);
-  assert.equal(await core.resender.look(), 101);
+  assert.equal(await core.resender.poll(), 101);
   assert.equal(await core.index.indexedRevision("f0" as FilePath), 3);
   assert.equal(await core.index.indexedRevision("f99" as FilePath), 1);
-  assert.equal(await core.resender.look(), 0, "nothing is left to repair");
+  assert.equal(await core.resender.poll(), 0, "nothing is left to repair");
 });
 
-test("a requested rebuild joins one that has just begun (was: waited until the other one's claim expired)", async (t) => {
+test("a requested rebuild joins one that has just begun", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   await core.write("f", "x");

@@ -121,7 +121,7 @@ test("I8: changes that Redis lost by going back to an older state are indexed ag
   });
   await until("the watch begins", () => events.length > 0);
 
-  let told: Record<string, unknown> = {};
+  let reported: Record<string, unknown> = {};
   await setBack(setting, async () => {
     await one.write("a", bytes("2"), { requestId: "late-one" });
     for (let n = 0; n < 300; n++) await (n % 2 ? one : two).write(`many/${n % 20}`, bytes(`${n}`));
@@ -131,11 +131,11 @@ test("I8: changes that Redis lost by going back to an older state are indexed ag
     await setting.replicas[2]?.kill();
     await until("all is indexed", async () => (await ask(revisionsIn)) === 3 + 300 + 4);
     await until("the dead one is ended", () => setting.replicas.some((each) => each.logs().includes("after dead")));
-    told = await ask(dump);
+    reported = await ask(dump);
   });
 
   await until("what was forgotten is indexed again", async () => (await ask(revisionsIn)) === 307);
-  assert.deepEqual(await ask(dump), told);
+  assert.deepEqual(await ask(dump), reported);
   assert.equal(await ask(generation), built, "the index was repaired, not rebuilt");
 
   // Each request is repeated through another replica than the first time.
@@ -190,9 +190,9 @@ test("I8: an index that goes back to an older state while files are written beco
   const made = await expected();
   await until("every revision is indexed", async () => (await ask(revisionsIn)) === made);
   // A rebuild from the volume gives the same index.
-  const told = await ask(dump);
+  const reported = await ask(dump);
   await setting.clients[0]?.rebuildIndex();
-  assert.deepEqual(await ask(dump), told);
+  assert.deepEqual(await ask(dump), reported);
   t.diagnostic(`${made} revisions`);
 });
 

@@ -29,7 +29,7 @@ const typeAt = (root: string, file: string): Promise<string> =>
     () => "nothing",
   );
 const foundIn = (root: string): Promise<string[]> => readdir(path.join(root, ".safefile/found")).catch(() => []);
-const batonOf = (core: Core, file: string) => core.batons.look(file as FilePath);
+const batonOf = (core: Core, file: string) => core.batons.probe(file as FilePath);
 const batonNames = async (root: string, file: string): Promise<string[]> => {
   const hash = pathHash(file as FilePath);
   const directory = path.join(root, ".safefile/batons", hash.slice(0, 2), hash.slice(2, 4));
@@ -239,7 +239,8 @@ test("I3: a late repair changes neither a file written since the replay nor a pa
   const { core, disk, found } = await beforeCut(t);
   await core.write("f", "one");
   const root = await disk.cut();
-  const [first, late] = [await found(root), await found(root)];
+  const first = await found(root);
+  const late = await found(root);
   await first.replay.runIfNeeded();
   // This replica has read the journals by now and does not read them again.
   assert.equal(await late.replay.redo("f" as FilePath), false);

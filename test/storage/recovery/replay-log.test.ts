@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
-import { HistoryError, historyOf } from "../../../services/storage/recovery/history.js";
+import { commitHistoryOf, HistoryError } from "../../../services/storage/recovery/history.js";
 import { beforeCut } from "./after-cut.js";
 import { History, INCARNATIONS, PATHS } from "./journal-model.js";
 
@@ -54,9 +54,9 @@ test("I9: an operation that a checkpoint calls committed can be neither aborted 
   const change = { path: PATHS[0] as FilePath, epoch: 1, baseOperation: NO_OPERATION };
   const settled = { operation: operation as OperationId, changes: [change], isResolved: true };
   const rival = { operation: later as OperationId, changes: [{ ...change, epoch: 2 }] };
-  assert.throws(() => historyOf([settled], new Set([settled.operation])), HistoryError);
-  assert.throws(() => historyOf([settled, rival], new Set()), HistoryError);
-  assert.deepEqual(historyOf([settled], new Set()).leftOut, []);
+  assert.throws(() => commitHistoryOf([settled], new Set([settled.operation])), HistoryError);
+  assert.throws(() => commitHistoryOf([settled, rival], new Set()), HistoryError);
+  assert.deepEqual(commitHistoryOf([settled], new Set()).leftOut, []);
 });
 
 test("a replay reads the records of a journal only once when the files need no repair", async (t) => {

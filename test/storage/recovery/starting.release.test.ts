@@ -65,7 +65,8 @@ test("I7: a replay does not end a replica that is just starting, however far it 
 
   // Two starting replicas that have made only their first name. Version 0.1.0 made the staging directory first.
   const control = path.join(world.root, ".safefile");
-  const [silent, early] = [ulid(), ulid()];
+  const silent = ulid();
+  const early = ulid();
   await writeFile(path.join(control, "incarnations", silent), "");
   await mkdir(path.join(control, "staging", early));
   const replayer = await world.core();

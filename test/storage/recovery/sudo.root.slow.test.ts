@@ -22,7 +22,8 @@ test("recover, repair and rebuild leave nothing of root, and a replica names the
   await core.write("new/file", "acknowledged");
   const volume = await disk.cut();
   rmSync(`${volume}/new`, { recursive: true, force: true });
-  const [mirror, rebuilt] = [await tempDir(cleanup), await tempDir(cleanup)];
+  const mirror = await tempDir(cleanup);
+  const rebuilt = await tempDir(cleanup);
   giveToOrdinaryUser(volume, mirror, rebuilt);
   const run = (root: string, words: string[], user: string[] = []) => {
     const [program, ...rest] = [...user, process.execPath, REPLICA_MAIN, ...words];

@@ -29,7 +29,8 @@ async function forget(redis: Redis, core: Core, paths: readonly string[], sequen
 
 test("I8: committed changes of dead replicas that Redis does not know are indexed, once", async (t) => {
   const { world, redis } = await start(t);
-  const [dead, core] = [await world.core(), await world.core()];
+  const dead = await world.core();
+  const core = await world.core();
   for (const name of ["a", "b", "b"]) await dead.write(name, "x");
   await dead.announced();
   await core.survivor.end(dead.incarnation.id);
@@ -44,7 +45,8 @@ test("I8: committed changes of dead replicas that Redis does not know are indexe
 
 test("I8: a live replica indexes its own changes, and no other replica raises its watermark", async (t) => {
   const { world, redis } = await start(t);
-  const [live, core] = [await world.core(), await world.core()];
+  const live = await world.core();
+  const core = await world.core();
   await live.write("f", "one");
   await live.announced();
   await live.checkpointer.run();
@@ -89,7 +91,8 @@ test("the missing records are read from the segment that holds the watermark, an
 
 test("I8: a watermark is not raised when Redis may have lost data since the records were indexed", async (t) => {
   const { world, redis } = await start(t);
-  const [dead, core] = [await world.core(), await world.core()];
+  const dead = await world.core();
+  const core = await world.core();
   await dead.write("f", "one");
   await dead.announced();
   await core.survivor.end(dead.incarnation.id);
@@ -104,7 +107,8 @@ test("I8: a watermark is not raised when Redis may have lost data since the reco
 
 test("I8: a rebuild raises the watermarks of ended replicas only", async (t) => {
   const { world } = await start(t);
-  const [dead, core] = [await world.core(), await world.core()];
+  const dead = await world.core();
+  const core = await world.core();
   for (const each of [dead, core]) await each.write(each === dead ? "f" : "g", "one");
   for (const each of [dead, core]) await each.announced();
   await core.survivor.end(dead.incarnation.id);

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { isReason } from "@safefile/client";
 import type { Json } from "../run.js";
 import { CALLERS, type Caller } from "../stage.js";
+import type { Chapter, StepContext } from "../step-context.js";
 import { file } from "../tree.js";
-import type { Chapter, Visit } from "../visit.js";
 
 /** Gives each caller a token, before the replicas start. */
-export async function tokens({ run, stage }: Visit): Promise<void> {
+export async function tokens({ run, stage }: StepContext): Promise<void> {
   for (const [name, group] of Object.entries(CALLERS)) {
     const output = stage.tokenFile(name as Caller);
     await run(["token", "create", name, "--group", group, "--identity-file", stage.identityFile, "-o", output]);

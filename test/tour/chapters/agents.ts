@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { agentAt, replace } from "../../clients/agent.js";
+import type { Chapter } from "../step-context.js";
 import { directory, file } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const agents: Chapter = {
-  "an agent uses each of its tools, and a person takes its work back": async (visit) => {
-    const { stage, run, outside, shows, changedByClient } = visit;
+  "an agent uses each of its tools, and a person takes its work back": async (context) => {
+    const { stage, run, outside, shows, changedByClient } = context;
     const before = await outside("desk", "echo 'port = 80' > web.ini; echo old > old.txt");
     const service = { cleanup: stage.cleanup, address: stage.replicas.at(-1)!.address };
     const flags = ["--agent", "helper", "--token-file", stage.tokenFile("alice"), ...stage.patience];

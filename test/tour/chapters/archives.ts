@@ -1,5 +1,5 @@
+import type { Chapter } from "../step-context.js";
 import { assertSameTree } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const archives: Chapter = {
   "an archive of tar is imported, and tar unpacks the export": async ({ run, shell, shows, localTree }) => {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { stat } from "node:fs/promises";
 import { Worker } from "node:worker_threads";
 import { CaptureState } from "@safefile/client";
-import type { Chapter } from "../visit.js";
+import type { Chapter } from "../step-context.js";
 
 /** Appends to a log and writes into a database, for two minutes at most. */
 const WRITING = `

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { ODD_NAME } from "../samples.js";
+import type { Chapter } from "../step-context.js";
 import { assertSameTree, directory, file, link } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const files: Chapter = {
   "a file is written, edited and moved, while a colleague watches": async ({ run, shows, watching }) => {

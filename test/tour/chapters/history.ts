@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
+import type { Chapter } from "../step-context.js";
 import { file } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const history: Chapter = {
   "the past of a tree is read": async ({ run, client }) => {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { MAIN, NODE } from "../../support/cli.js";
+import type { Chapter } from "../step-context.js";
 import { file } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const locks: Chapter = {
-  "a lock holds others off at every replica, until it is released": async (visit) => {
-    const { run, start, shows, client, until, watching } = visit;
+  "a lock holds others off at every replica, until it is released": async (context) => {
+    const { run, start, shows, client, until, watching } = context;
     const { lockId } = (await run("lock reports --tree --ttl 600 --owner nightly --json")).json;
     await watching("locks reports --follow --json", {}, async (follow) => {
       await run("lock reports/today --wait 0", { code: 4, host: 1 });

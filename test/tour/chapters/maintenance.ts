@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
+import type { Chapter } from "../step-context.js";
 import { file } from "../tree.js";
-import type { Chapter } from "../visit.js";
 import { assertHealthy } from "./monitoring.js";
 
 /** Runs after the writers have stopped, because it stops all replicas. */
 export const maintenance: Chapter = {
-  "the replicas are drained, the volume is recovered and repaired, and they start again": async (visit) => {
-    const { stage, run, admin, server, client, shell, shows } = visit;
+  "the replicas are drained, the volume is recovered and repaired, and they start again": async (context) => {
+    const { stage, run, admin, server, client, shell, shows } = context;
     await run("put - last-words", { stdin: "before\n" });
     for (const [host, replica] of stage.replicas.entries()) {
       await (await client("admin", host)).drain(replica.incarnation, "maintenance");
@@ -31,5 +31,5 @@ export const maintenance: Chapter = {
   },
 
   // The first replica after a repair rebuilds the index.
-  "the service is healthy after its restart": (visit) => assertHealthy(visit, ["index"]),
+  "the service is healthy after its restart": (context) => assertHealthy(context, ["index"]),
 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readdir, readFile, rm } from "node:fs/promises";
+import type { Chapter } from "../step-context.js";
 import { treeAt } from "../tree.js";
-import type { Chapter } from "../visit.js";
 import { BUSY } from "../writers.js";
 import { UNREADABLE } from "./owners.js";
 
@@ -14,8 +14,8 @@ export const mirror: Chapter = {
     assert.equal((await admin("mirror verify --json")).last.repaired, 0);
   },
 
-  "a mirror that has lost its packs gets them again, and says what nothing has captured": async (visit) => {
-    const { stage, admin, outside } = visit;
+  "a mirror that has lost its packs gets them again, and says what nothing has captured": async (context) => {
+    const { stage, admin, outside } = context;
     const packs = `${stage.home}/mirror/packs`;
     for (const name of await readdir(packs)) await rm(`${packs}/${name}`, { force: true });
     await outside("0-unseen", "echo new > file");
@@ -24,8 +24,8 @@ export const mirror: Chapter = {
     assert.equal((await admin("mirror verify --json")).last.repaired, 0);
   },
 
-  "the drill rebuilds the volume from the mirror, and a replica serves it": async (visit) => {
-    const { stage, admin, server, shows, client } = visit;
+  "the drill rebuilds the volume from the mirror, and a replica serves it": async (context) => {
+    const { stage, admin, server, shows, client } = context;
     await admin(`capture --exclude ${UNREADABLE}`);
     const journal = (await (await client()).readText(`${BUSY}/journal.log`)).text;
     await admin("mirror wait");

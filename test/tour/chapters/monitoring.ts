@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
-import type { Chapter, Visit } from "../visit.js";
+import type { Chapter, StepContext } from "../step-context.js";
 
 /** The tour itself causes the first three. On a busy machine the mirror may lag for a while. */
 const EXPECTED_INCIDENTS = ["alarm", "external_change", "lock_broken", "mirror"];
 
 /** Every replica serves, no incident is open, and there has been none of another kind. */
-export async function assertHealthy({ stage, run, admin }: Visit, alsoExpected: readonly string[] = []): Promise<void> {
+export async function assertHealthy(
+  { stage, run, admin }: StepContext,
+  alsoExpected: readonly string[] = [],
+): Promise<void> {
   for (let host = 0; host < stage.hostCount; host++)
     assert.equal((await run("health --json", { host })).json.status, "serving");
   const { lines } = await admin("incidents --json");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { chmod, chown, lstat } from "node:fs/promises";
 import { IS_ROOT } from "../../support/ordinary-user.js";
+import type { Chapter } from "../step-context.js";
 import { directory, file, NOTHING } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 /** It stays until the tour ends, so that all later work on the whole volume meets it. Only root can read it. */
 export const UNREADABLE = "homes/closed";
@@ -44,8 +44,8 @@ export const owners: Chapter = {
     await shows("modules", await localTree("new"));
   },
 
-  "files of several owners are restored, with their owners where the replica is root": async (visit) => {
-    const { stage, run, outside, shows, onMounts, changedByClient } = visit;
+  "files of several owners are restored, with their owners where the replica is root": async (context) => {
+    const { stage, run, outside, shows, onMounts, changedByClient } = context;
     const tree = await outside("shared", "echo bob > bob.txt; echo carol > carol.txt");
     const assertOwners = (ownerOf: (uid: number) => number | undefined) =>
       onMounts("shared", async (top) => {

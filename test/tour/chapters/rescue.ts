@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { statfs } from "node:fs/promises";
-import type { Chapter } from "../visit.js";
+import type { Chapter } from "../step-context.js";
 
 const FILES = 110;
 /** Of the free space. The files and their revisions fit, and a third copy does not. */
@@ -8,8 +8,8 @@ const SHARE = 0.35;
 
 /** Only for a cell with a small disk. */
 export const rescue: Chapter = {
-  "photos that fill a third of the disk are encrypted, and the printed commands bring them back": async (visit) => {
-    const { run, admin, outside, shows, stage, start } = visit;
+  "photos that fill a third of the disk are encrypted, and the printed commands bring them back": async (context) => {
+    const { run, admin, outside, shows, stage, start } = context;
     const { bavail, bsize } = await statfs(stage.root(0));
     const noise = `head -c ${Math.floor((SHARE * bavail * bsize) / FILES)} /dev/urandom`;
     const writing = (content: string) => `for n in $(seq ${FILES}); do (${content}) > $n.jpg; done`;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import type { Chapter } from "../visit.js";
+import type { Chapter } from "../step-context.js";
 
 export const restores: Chapter = {
-  "a tree that a script has wrecked is restored by a plan, and the restore is undone": async (visit) => {
-    const { run, outside, shows } = visit;
+  "a tree that a script has wrecked is restored by a plan, and the restore is undone": async (context) => {
+    const { run, outside, shows } = context;
     const sound = await outside("shop", "cp -a $SAMPLES/large/. .");
     await run("snapshot create shop before-the-script");
     const script = "chmod -R u+w sealed; rm -r lib sealed; : > video.bin; ln -sfn junk latest; echo junk > junk";
@@ -19,8 +19,8 @@ export const restores: Chapter = {
     await shows("shop", wrecked);
   },
 
-  "directories are deleted together by their paths on the host, and one comes back by its name": async (visit) => {
-    const { run, outside, shows, stage } = visit;
+  "directories are deleted together by their paths on the host, and one comes back by its name": async (context) => {
+    const { run, outside, shows, stage } = context;
     await outside("chaff", "echo a > a");
     const tree = await outside("grain", "mkdir sub; echo b > sub/b");
     await run(["rm", "-r", ...["chaff", "grain"].map((name) => `${stage.root(0)}/${name}`)], { host: 0 });

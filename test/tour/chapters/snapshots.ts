@@ -1,14 +1,14 @@
 /** Snapshots and purges rewrite the store, so they come in rounds: each replica meets what the other has just replaced. */
 
 import assert from "node:assert/strict";
+import type { Chapter } from "../step-context.js";
 import { NOTHING } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 const ROUNDS = 4;
 
 export const snapshots: Chapter = {
-  "the replicas take snapshots in turn, and each restores that of the other": async (visit) => {
-    const { run, outside, shows, client } = visit;
+  "the replicas take snapshots in turn, and each restores that of the other": async (context) => {
+    const { run, outside, shows, client } = context;
     await outside("db", "cp -a $SAMPLES/small/docs $SAMPLES/small/index.html .");
     for (let round = 0; round < ROUNDS; round++) {
       const tree = await outside("db", `echo ${round} >> index.html`);
@@ -29,7 +29,8 @@ export const snapshots: Chapter = {
 
   "the replicas purge in turn what the other has written": async ({ run, admin, client, shows, changedByClient }) => {
     for (let round = 0; round < ROUNDS; round++) {
-      const [path, other] = [`leaks/${round}.env`, await client("alice", round + 1)];
+      const path = `leaks/${round}.env`;
+      const other = await client("alice", round + 1);
       await other.write(path, `PASSWORD=${round}\n`);
       await other.remove(path);
       changedByClient();

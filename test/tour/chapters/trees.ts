@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { lstat } from "node:fs/promises";
+import type { Chapter } from "../step-context.js";
 import { assertSameTree, link, NOTHING, transferred } from "../tree.js";
-import type { Chapter } from "../visit.js";
 
 export const trees: Chapter = {
   "a tree is uploaded, downloaded and kept in sync": async ({ run, shell, shows, localTree }) => {

@@ -11,7 +11,7 @@ import { startRedis } from "../../support/redis.js";
 import { type Replica, startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
 import { connect } from "../../support/world.js";
-import { modeAt, shown } from "../scene.js";
+import { modeAt, shown } from "../fixture.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
@@ -38,15 +38,15 @@ before(async () => {
 });
 
 test("a tree moves in batches with its history, and the printed command takes that back", async () => {
-  const told = await run(0, "mv", "top/a", "top/b", "--in-batches");
-  assert.match(told, /^top\/a is moved to top\/b: 10 entries; undo with /);
+  const reported = await run(0, "mv", "top/a", "top/b", "--in-batches");
+  assert.match(reported, /^top\/a is moved to top\/b: 10 entries; undo with /);
   assert.deepEqual([await shown(volume, "top/b"), await modeAt(volume, "top/b/sub")], [tree, 0o750]);
   await assert.rejects(client.stat("top/a"), { reason: "PATH_NOT_FOUND" });
   const followed = await collect(client.revisions("top/b/sub/3", { follow: true }));
   assert.equal(followed.at(-1)?.path, "top/a/sub/3");
   const [job] = jsonLines(await run(0, "tree-jobs", "--json"));
   assert.deepEqual([job?.state, job?.entriesDone, job?.batchesDone], ["succeeded", 10, 4]);
-  await run(0, ...(/undo top --label tree-job=\w+ --keep-times/.exec(told)?.[0].split(" ") ?? []));
+  await run(0, ...(/undo top --label tree-job=\w+ --keep-times/.exec(reported)?.[0].split(" ") ?? []));
   assert.deepEqual(await shown(volume, "top/a"), tree);
   await assert.rejects(client.stat("top/b"), { reason: "PATH_NOT_FOUND" });
 });

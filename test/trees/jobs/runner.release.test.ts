@@ -16,7 +16,7 @@ import { Cleanup } from "../../support/cleanup.js";
 import { World } from "../../support/core.js";
 import type { Replica } from "../../support/replica.js";
 import { Guarded } from "../../system/guarded.js";
-import { modeAt, shown } from "../scene.js";
+import { modeAt, shown } from "../fixture.js";
 
 const NEVER = new AbortController().signal;
 const [A, B] = ["a", "b"] as [FilePath, FilePath];

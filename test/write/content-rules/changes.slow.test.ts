@@ -97,7 +97,8 @@ const WAYS: Readonly<Record<string, Way>> = {
   "move of a directory": async (target, data, options) =>
     ask(file.moveFile, { path: parent(await made(data)), targetPath: parent(target), options }),
   adopt: async (path, data, options) => {
-    const [directory, name] = [parent(path), Buffer.from([0xff])];
+    const directory = parent(path);
+    const name = Buffer.from([0xff]);
     await made(GOOD, `${directory}/other`);
     await writeFile(Buffer.concat([bytes(`${volume}/${directory}/`), name]), data);
     return ask(file.adoptFile, { directory, name, targetName: "a.yaml", options });
@@ -202,7 +203,8 @@ test("appends that each fit cannot exceed the size together", async () => {
 });
 
 test("each request that brings bytes needs the digest that a rule asks for", async () => {
-  const [path, data] = ["releases/a", GOOD];
+  const path = "releases/a";
+  const data = GOOD;
   const calls = (sha256: Uint8Array) => [
     ask(file.writeFile, { path, data, sha256 }),
     upload({ path, sha256 }, data),

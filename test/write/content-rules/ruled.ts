@@ -40,7 +40,7 @@ export async function openRules(cleanup: Cleanup, written: RuleFiles, settings: 
     seen,
     async replace(changed: RuleFiles): Promise<void> {
       await writeRules(directory, changed);
-      await files.look();
+      await files.poll();
     },
     /** "passed", or the check, line and problem of the rejection. */
     async verdict(

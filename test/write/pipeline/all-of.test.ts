@@ -9,15 +9,15 @@ test("several calls at once give their results in order", async () => {
 
 test("when several calls at once fail, the first error is thrown, but only after all calls have ended", async () => {
   const slow = Promise.withResolvers<void>();
-  let isTold = false;
+  let isReported = false;
   const all = allOf([slow.promise, Promise.reject(new Error("first")), Promise.reject(new Error("second"))]);
-  const told = assert.rejects(all, /first/).then(() => {
-    isTold = true;
+  const reported = assert.rejects(all, /first/).then(() => {
+    isReported = true;
   });
   await setImmediate();
-  assert.equal(isTold, false, "what it works with could be let go of");
+  assert.equal(isReported, false, "what it works with could be let go of");
   slow.resolve();
-  await told;
+  await reported;
 });
 
 test("every item is done, also where a share of the parallel calls is below one", async () => {

@@ -83,16 +83,16 @@ test("I8: when several batches go to Redis, the watermark rises only with the la
   const core = await world.core();
   const hold = Promise.withResolvers<void>();
   const apply = core.index.apply.bind(core.index);
-  const told: [records: number, sequence: number | undefined][] = [];
+  const reported: [records: number, sequence: number | undefined][] = [];
   core.index.apply = async (records, watermark) => {
-    if (told.length === 0) await hold.promise; // Redis is slow to answer the first batch.
-    told.push([records.length, watermark?.sequence]);
+    if (reported.length === 0) await hold.promise; // Redis is slow to answer the first batch.
+    reported.push([records.length, watermark?.sequence]);
     return await apply(records, watermark);
   };
   for (let at = 0; at < 300; at++) await core.write(`f${at}`, String(at));
   hold.resolve();
   await core.announced();
-  assert.deepEqual(told, [
+  assert.deepEqual(reported, [
     [1, 1],
     [256, 0],
     [43, 300],

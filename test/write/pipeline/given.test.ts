@@ -4,7 +4,7 @@ import type { Content } from "../../../services/model/content.js";
 import type { Edit } from "../../../services/model/operation-request.js";
 import type { Store } from "../../../services/storage/objects/store.js";
 import type { PathBase } from "../../../services/write/pipeline/base.js";
-import { give } from "../../../services/write/pipeline/given.js";
+import { resolveSource } from "../../../services/write/pipeline/resolved-source.js";
 import { fc } from "../../support/properties.js";
 
 const SIZE_MAX = 64;
@@ -57,7 +57,7 @@ async function patched(chunks: readonly Uint8Array[], sizeBytes: number, edits: 
     },
   } as unknown as Store;
   const base = { intent: { path: "p" }, content: { sizeBytes } as Content } as PathBase;
-  const given = await give({ from: "patch", edits, sha256: undefined }, base, [base], store);
+  const given = await resolveSource({ from: "patch", edits, sha256: undefined }, base, [base], store);
   const parts: Uint8Array[] = [];
   for await (const part of given.chunks) parts.push(Buffer.from(part));
   assert(parts.every((part) => part.length > 0));

@@ -7,7 +7,7 @@ import { DrainingError } from "../../../services/errors/index.js";
 import { Digests } from "../../../services/write/pipeline/digests.js";
 import { Verify } from "../../../services/write/pipeline/verify.js";
 import { type CoreOptions, ioError, refusal, toRemove, toWrite, World } from "../../support/core.js";
-import { groupsOf, historyOf, LOG, queued, toAppend, type Wish } from "./queued.js";
+import { groupsOf, historyOf, LOG, queued, type Spec, toAppend } from "./queued.js";
 
 async function start(t: TestContext, options: CoreOptions = {}) {
   const world = await World.start(t);
@@ -19,8 +19,8 @@ for (const volumeKind of ["local", "network"] as const)
     const { core, live } = await start(t, { config: { volumeKind } });
     const appends = t.mock.method(core.journals, "append").mock;
     const texts = ["a", "bb", "", "dddd"];
-    const wishes = texts.map((text, at) => ({ intents: [toWrite(LOG, text)], requestId: `r${at}`, labels: { text } }));
-    const receipts = await Promise.all(await queued(core, wishes));
+    const specs = texts.map((text, at) => ({ intents: [toWrite(LOG, text)], requestId: `r${at}`, labels: { text } }));
+    const receipts = await Promise.all(await queued(core, specs));
     assert.deepEqual([groupsOf(receipts), appends.callCount(), live()], [[4], 1, "dddd"]);
     assert.deepEqual(
       receipts.map(({ record }) => [record?.changes[0]?.revision, record?.requestId, record?.labels.text]),
@@ -70,7 +70,7 @@ test("appends with which a file outgrows the journal are made one by one", async
 test("a group keeps the order of the queue: it ends before a change that does not fit", async (t) => {
   const { core } = await start(t, { config: { groupChangesMax: 3 } });
   const write = (text: string) => toWrite(LOG, text);
-  const wishes = [
+  const specs = [
     ...["1", "2", "3", "4"].map(write),
     toWrite(LOG, "5", { ifRevision: 4 }),
     ...["6", "7"].map(write),
@@ -78,7 +78,7 @@ test("a group keeps the order of the queue: it ends before a change that does no
     toRemove(LOG),
     ...[0o600, 0o644].map((mode) => ({ ...write("m"), mode })),
   ];
-  const receipts = await Promise.all(await queued(core, wishes));
+  const receipts = await Promise.all(await queued(core, specs));
   assert.deepEqual(groupsOf(receipts), [3, 1, 1, 2, 2, 1, 1, 1]);
   assert.deepEqual(await historyOf(core), [..."1234567", "78", "789", undefined, "m", "m"]);
 });
@@ -92,9 +92,9 @@ for (const place of [0, 1, 3])
   test(`I5: a repeated request at place ${place} of a queue is not made again, and spoils no other`, async (t) => {
     const { core, live } = await start(t);
     const first = await core.changeAll([toAppend("once;")], "once");
-    const wishes: Wish[] = ["a", "b", "c"].map(toAppend);
+    const specs: Spec[] = ["a", "b", "c"].map(toAppend);
     const receipts = await Promise.all(
-      await queued(core, wishes.toSpliced(place, 0, { intents: [toAppend("once;")], requestId: "once" })),
+      await queued(core, specs.toSpliced(place, 0, { intents: [toAppend("once;")], requestId: "once" })),
     );
     assert.equal(live(), "once;abc", "I5: carried out twice");
     assert.deepEqual([receipts[place]?.replayed, receipts[place]?.operation], [true, first.operation]);
@@ -134,7 +134,8 @@ test("I4: a change from outside is kept before the changes that queued", async (
 });
 
 test("I5: all changes of a group that fails behind the journal are aborted, and then made alone", async (t) => {
-  let [isArmed, failures] = [false, 0];
+  let isArmed = false;
+  let failures = 0;
   const { world, core, live } = await start(t, {
     tamper: {
       rename: (real, from, to) =>
@@ -153,7 +154,7 @@ test("I5: all changes of a group that fails behind the journal are aborted, and 
   const scanned = [];
   for await (const each of core.journals.scan(core.incarnation.id)) scanned.push(each);
   const grouped = scanned.flatMap((each) =>
-    each.type === "operation" && each.record.carrier ? each.record.operation : [],
+    each.type === "operation" && each.record.leader ? each.record.operation : [],
   );
   const aborted = scanned.flatMap((each) => (each.type === "abort" ? each.operation : []));
   assert.deepEqual([grouped.length, aborted], [3, grouped.toReversed()], "I5: a refused change can come back");
@@ -166,7 +167,7 @@ test("I18: a lost baton is made anew for the last change of a group", async (t) 
   const batons = path.join(world.root, ".safefile/batons");
   for (const name of readdirSync(batons)) rmSync(path.join(batons, name), { recursive: true });
   const other = await world.core();
-  assert.deepEqual([await other.lostBatons.mend(), await historyOf(other)], [[LOG], ["a", "ab", "abc"]]);
+  assert.deepEqual([await other.lostBatons.repair(), await historyOf(other)], [[LOG], ["a", "ab", "abc"]]);
 });
 
 test("the digests of a stream's beginnings do not depend on its chunks", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
-import { wish } from "../../locks/leases/wish.js";
+import { leaseRequest } from "../../locks/leases/lease-request.js";
 import { heldRedis } from "../../regress/held-redis.js";
 import { toWrite, World } from "../../support/core.js";
 
@@ -21,7 +21,8 @@ const WANTED = {
 /** A core that asks the index while its lease is delayed: the lock server answers only after `meanwhile` has run. */
 async function held(world: World, meanwhile: () => Promise<unknown>) {
   let looks = 0;
-  let [isHolding, isOver] = [false, false];
+  let isHolding = false;
+  let isOver = false;
   const looked = Promise.withResolvers<void>();
   const indexUrl = await heldRedis(world.cleanup, world.redis.port, async (command) => {
     if (isHolding && command.includes(`f:${pathHash(f)}`)) {
@@ -98,7 +99,7 @@ test("after a long wait for the lease the index is asked again, so that changes 
     looks.push(looking);
     return looking;
   };
-  const hold = await first.leases.acquire(wish("f"));
+  const hold = await first.leases.acquire(leaseRequest("f"));
   const writing = second.write("f", "last");
   while (looks.length === 0) await new Promise((resolve) => setTimeout(resolve, 5));
   await Promise.all(looks);

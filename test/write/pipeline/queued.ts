@@ -18,20 +18,20 @@ export const toAppend = (tail: string): Intent => ({
   source: { from: "append", bytes: Buffer.from(tail) },
 });
 
-export type Wish = Intent | (Partial<Submission> & Pick<Submission, "intents">);
+export type Spec = Intent | (Partial<Submission> & Pick<Submission, "intents">);
 
-/** Lets `wishes` queue in their order behind a lease, and releases it. `meanwhile` runs when all wait. */
+/** Lets `specs` queue in their order behind a lease, and releases it. `meanwhile` runs when all wait. */
 export async function queued(
   core: Core,
-  wishes: readonly Wish[],
+  specs: readonly Spec[],
   meanwhile?: () => unknown,
 ): Promise<Promise<Receipt>[]> {
   const request = { targets: [pathTarget(LOG)], path: LOG, waitMs: 60_000, signal: NEVER, owner: OWNER };
   const lease = await core.leases.acquire(request);
   const usual = { requestId: "", identity: "", validateOnly: false, priority: 0, labels: {}, traceId: "" };
   const receipts: Promise<Receipt>[] = [];
-  for (const wish of wishes) {
-    const own = "intents" in wish ? wish : { intents: [wish] };
+  for (const spec of specs) {
+    const own = "intents" in spec ? spec : { intents: [spec] };
     const receipt = core.submit({ ...usual, lockWaitMs: 60_000, signal: NEVER, ...own }).then((done) => done.receipt);
     receipt.catch(() => undefined);
     receipts.push(receipt);
@@ -52,6 +52,6 @@ export async function historyOf(core: Core): Promise<(string | undefined)[]> {
 
 /** The sizes of the groups in which `receipts` were made, in their order. */
 export const groupsOf = (receipts: readonly Receipt[]): number[] =>
-  [...Map.groupBy(receipts, ({ record, operation }) => record?.carrier ?? operation).values()].map(
+  [...Map.groupBy(receipts, ({ record, operation }) => record?.leader ?? operation).values()].map(
     ({ length }) => length,
   );

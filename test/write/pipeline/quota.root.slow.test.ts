@@ -5,7 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { whyNoDisk } from "../../faults/disk.js";
 import { SmallDisk } from "../../faults/small-disk.js";
-import { listOf } from "../../history/packs/shelf.js";
+import { listOf } from "../../history/packs/fixture.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { safefile } from "../../support/cli.js";
 import { startRedis } from "../../support/redis.js";

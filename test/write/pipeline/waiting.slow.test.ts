@@ -6,12 +6,12 @@ import type { Claims } from "../../../services/history/claims/claims.js";
 import { claimAt, claimOf } from "../../../services/history/manifest/tree-claim.js";
 import { outlineOf } from "../../../services/history/store/receipt.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { beside, FAST, purge } from "../../history/forget/scene.js";
-import { snap, textIn } from "../../history/snapshots/scene.js";
+import { beside, FAST, purge } from "../../history/forget/fixture.js";
+import { snap, textIn } from "../../history/snapshots/fixture.js";
 import { findingsOf } from "../../integrity/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
 import { type Core, ioError, refusal, startCore, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
-import { contentOf, submit, writing } from "../../trees/course.js";
+import { contentOf, submit, writing } from "../../trees/scenario.js";
 
 const MOVE = [toWrite("a/free", "new"), toRemove("a/source"), toWrite("a/target", "moved")];
 
@@ -52,7 +52,8 @@ async function leftOutBy({ captures }: Core, tree: string): Promise<string[]> {
 test("a transaction that waits holds up no barrier, and a snapshot has all of it", async (t) => {
   const world = await World.start(t);
   const { obstacle, tamper } = obstructed();
-  const [core, other] = [await world.core({ ...FAST, tamper, deadMs: 5_000 }), await world.core({ ...FAST, tamper })];
+  const core = await world.core({ ...FAST, tamper, deadMs: 5_000 });
+  const other = await world.core({ ...FAST, tamper });
   await getStuck(core);
   await core.write("secret", "password");
   await core.remove("secret");
@@ -95,7 +96,8 @@ test("a transaction that waits holds up no barrier, and a snapshot has all of it
 test("I4: what another program writes at paths that wait is kept when they are published", async (t) => {
   const world = await World.start(t);
   const { obstacle, tamper } = obstructed();
-  const [owner, core] = [await world.core({ ...FAST, tamper }), await world.core({ ...FAST, tamper })];
+  const owner = await world.core({ ...FAST, tamper });
+  const core = await world.core({ ...FAST, tamper });
   // Two publishers at once would each keep a copy, so the owner's own tries are left out.
   t.mock.method(owner.waiting, "retry", async () => undefined);
   const reported = t.mock.method(core.journals, "onDamage", () => undefined);
@@ -194,7 +196,8 @@ test("I1: what a replay cannot publish holds up no snapshot and no capture, and 
 test("a large transaction that waits holds up only its own paths, although it has claimed the volume", async (t) => {
   const world = await World.start(t);
   const { obstacle, tamper } = obstructed();
-  const [core, other] = [await world.core({ ...FAST, tamper }), await world.core({ ...FAST, tamper })];
+  const core = await world.core({ ...FAST, tamper });
+  const other = await world.core({ ...FAST, tamper });
   await core.write("a/source", "stays");
   const files = Object.fromEntries(Array.from({ length: 70 }, (_, at) => [`top-${at}`, "new"]));
   const change = { intents: [], large: writing({ ...files, "a/target": "new" }) };

@@ -6,7 +6,7 @@ import { type Counts, Progress } from "../progress.js";
 import { noteStored, treeExcludes } from "../tree-excludes.js";
 import { noteAlarms, notingAlarms } from "./open-alarms.js";
 import { type KeepFlags, keepOf, schedule } from "./schedules.js";
-import { captureDocument, entries, resultLines, roomDocument, roomText } from "./shown.js";
+import { captureDocument, entries, resultLines, spaceDocument, spaceText } from "./shown.js";
 import { dryRun } from "./status.js";
 
 interface CaptureFlags extends ExcludeFlags, KeepFlags {
@@ -75,8 +75,8 @@ async function follow(context: CommandContext, captureId: string): Promise<Captu
         // The bar begins anew below the line.
         bar?.stop();
         bar = undefined;
-        const line = `at most ${entries(progress.entriesTotal)} to capture, in ${roomText(room)}`;
-        await output.item({ event: "room", ...roomDocument(room) }, line);
+        const line = `at most ${entries(progress.entriesTotal)} to capture, in ${spaceText(room)}`;
+        await output.item({ event: "room", ...spaceDocument(room) }, line);
       }
       // A capture that is over at once needs no bar.
       if (progress.state === CaptureState.RUNNING && !progress.counting)

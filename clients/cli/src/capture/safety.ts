@@ -133,7 +133,8 @@ async function mirrorPart(
   if (!hasMirror)
     return { document: { mirror: null }, lines: titled("mirror", ["none: the history has no second copy"]) };
   const mirror = await client.getMirror({ signal });
-  const [lagMs, problem] = [mirror.lag ? msOf(mirror.lag) : 0, mirrorProblem(mirror)];
+  const lagMs = mirror.lag ? msOf(mirror.lag) : 0;
+  const problem = mirrorProblem(mirror);
   const state = mirror.completeTime ? `last complete ${ageText(lagMs)}` : "nothing has arrived yet";
   return {
     document: { mirror: { completeTime: timeText(mirror.completeTime), lagMs, problem } },

@@ -10,10 +10,10 @@ export const entries = (number: bigint | number): string => `${number} ${Number(
 
 export const treeText = (path = ""): string => (path === "" ? "the volume" : shownName(path));
 
-export const roomDocument = (room: CaptureRoom | undefined) =>
+export const spaceDocument = (room: CaptureRoom | undefined) =>
   room ? { neededBytes: Number(room.neededBytes), freeBytes: Number(room.freeBytes) } : null;
 
-export function roomText({ neededBytes, freeBytes }: CaptureRoom): string {
+export function spaceText({ neededBytes, freeBytes }: CaptureRoom): string {
   const text = `up to ${sizeText(Number(neededBytes))} of space; a capture may use ${sizeText(Number(freeBytes))}`;
   return neededBytes > freeBytes ? `${text}, so it may stop early, before the volume is full` : text;
 }
@@ -40,7 +40,7 @@ export function captureDocument(capture: Capture) {
     exclude: request?.exclude,
     state: nameOf(CaptureState, progress?.state ?? 0),
     ...Object.fromEntries(counts.map(([name, value]) => [name, Number(value)])),
-    room: roomDocument(progress?.room),
+    room: spaceDocument(progress?.room),
     scheduled,
     createTime: timeText(capture.createTime),
     endTime: timeText(capture.endTime),

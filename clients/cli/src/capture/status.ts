@@ -14,7 +14,7 @@ import { nameOf, sizeText } from "../shown.js";
 import { excludeText, excludeWords, treeExcludes } from "../tree-excludes.js";
 import { unsteadyDocument } from "../unsteady.js";
 import { safetyOf, withHint } from "./safety.js";
-import { entries, problemDocument, problemLine, roomDocument, roomText, treeText } from "./shown.js";
+import { entries, problemDocument, problemLine, spaceDocument, spaceText, treeText } from "./shown.js";
 
 /** How many lines of each state people get unless they ask for all. */
 const LINES_MAX = 20;
@@ -64,7 +64,7 @@ export async function status(context: CommandContext, typed: string | undefined,
     isProtected
       ? `${treeText(path)} ${verdict}: ${entries(entriesExamined)}, none differs from its history`
       : `${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
-    differing > 0n && room ? `${command} stores them, in ${roomText(room)}` : undefined,
+    differing > 0n && room ? `${command} stores them, in ${spaceText(room)}` : undefined,
     ...safety.lines,
     ...summary.restoreWarnings.map((warning) => `${"WARNING".padEnd(16)}${shownName(warning)}`),
   );
@@ -80,7 +80,7 @@ export async function dryRun(context: CommandContext, path: string, exclude: rea
   await context.output.item(
     summaryDocument(summary),
     `would capture ${treeText(path)}: ${countsText(summary)}; ${entries(entriesExamined)} examined`,
-    differingIn(summary) > 0n && room ? `that takes ${roomText(room)}` : undefined,
+    differingIn(summary) > 0n && room ? `that takes ${spaceText(room)}` : undefined,
   );
   if (entriesFailed > 0n)
     throw new CliError(`${entries(entriesFailed)} would be left out, named above with the reason.`, EXIT.partial);
@@ -140,7 +140,7 @@ const summaryDocument = (summary: StatusSummary) => ({
   entriesFailed: Number(summary.entriesFailed),
   entriesSkipped: Number(summary.entriesSkipped),
   sizeBytes: Number(summary.sizeBytes),
-  room: roomDocument(summary.room),
+  room: spaceDocument(summary.room),
   gone: summary.gone,
   storedExclude: summary.storedExclude,
 });

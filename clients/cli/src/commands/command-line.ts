@@ -92,7 +92,8 @@ function refuseSwallowed(args: readonly string[], options: readonly Option[]): v
   const optionOf = (word = "") => options.find(({ long, short }) => word === short || word.split("=")[0] === long);
   for (const [at, word] of args.entries()) {
     if (word === "--") return;
-    const [option, next] = [optionOf(word), args[at + 1]];
+    const option = optionOf(word);
+    const next = args[at + 1];
     if (option?.required && !word.includes("=") && optionOf(next))
       refuse(`${word} lacks its value, and ${next} is an option; if that is the value, write ${option.long}=${next}`);
   }

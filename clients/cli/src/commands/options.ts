@@ -95,7 +95,8 @@ export function repeated(text: string, before: readonly string[] = []): readonly
 export function pair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const at = text.indexOf("=");
   if (at < 1) throw new InvalidArgumentError("Give it as key=value.");
-  const [key, value] = [text.slice(0, at), text.slice(at + 1)];
+  const key = text.slice(0, at);
+  const value = text.slice(at + 1);
   if (Object.hasOwn(before, key) && before[key] !== value) throw new InvalidArgumentError("A key has only one value.");
   return { ...before, [key]: value };
 }

@@ -23,7 +23,7 @@ export const renameBoundaries: Check = {
     let isRead = true;
     for (let at = 0; at < directories.length && isRead; at += BATCH)
       isRead = await read(scratch.dir, directories.slice(at, at + BATCH), found);
-    const looked = `${isWhole ? "" : "the first "}${directories.length} directories`;
+    const probed = `${isWhole ? "" : "the first "}${directories.length} directories`;
     // A directory below a boundary inherits it, and needs no line of its own.
     const tops = [...found].filter(([directory]) => !found.has(path.dirname(directory)));
     if (tops.length > 0) {
@@ -34,8 +34,8 @@ export const renameBoundaries: Check = {
       );
     }
     return isRead
-      ? ok(`none in ${looked}`, "No mount, subvolume, quota or encryption keeps a file from being published there.")
-      : warn(`no mount in ${looked}; quotas were not read`, `Install ${program}, and run the doctor again.`);
+      ? ok(`none in ${probed}`, "No mount, subvolume, quota or encryption keeps a file from being published there.")
+      : warn(`no mount in ${probed}; quotas were not read`, `Install ${program}, and run the doctor again.`);
   },
 };
 

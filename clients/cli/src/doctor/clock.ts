@@ -12,7 +12,7 @@ export const timestamps: Check = {
   name: "timestamps",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const file = scratch.at(this.name, "file");
     const times = new Set<bigint>();
     for (let at = 0; at < WRITES; at++) {
@@ -50,7 +50,7 @@ export const clockSkew: Check = {
   name: "clock-skew",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const file = scratch.at(this.name, "file");
     const beforeMs = Date.now();
     await disk.writeFile(file, "");

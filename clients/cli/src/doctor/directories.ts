@@ -8,8 +8,9 @@ export const directoryExclusive: Check = {
   name: "directory-exclusive",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
-    let [doubled, removed] = [0, 0];
+    await scratch.subdirectory(this.name);
+    let doubled = 0;
+    let removed = 0;
     for (let round = 0; round < ROUNDS; round++) {
       const directory = scratch.at(this.name, `race-${round}`);
       const makers = await Promise.all(Array.from({ length: RIVALS }, () => codeOf(disk.mkdir(directory))));

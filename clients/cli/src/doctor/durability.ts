@@ -10,7 +10,7 @@ const SLOW_MS = 100;
 export const syncFile: Check = {
   name: "fsync-file",
   async run(scratch) {
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     await using handle = await scratch.disk.open(scratch.at(this.name, "file"), "w");
     const times: number[] = [];
     for (let at = 0; at < SYNCS; at++) {
@@ -40,7 +40,7 @@ export const syncFile: Check = {
 export const syncDirectory: Check = {
   name: "fsync-directory",
   async run(scratch) {
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     await scratch.disk.writeFile(scratch.at(this.name, "before"), "");
     await scratch.disk.rename(scratch.at(this.name, "before"), scratch.at(this.name, "after"));
     await using handle = await scratch.disk.open(scratch.at(this.name), "r");

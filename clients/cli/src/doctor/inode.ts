@@ -10,7 +10,7 @@ export const inodes: Check = {
   name: "inodes",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const found = new Set<bigint>();
     let moved = 0;
     for (let at = 0; at < FILES; at++) {
@@ -37,7 +37,7 @@ export const largeFiles: Check = {
   name: "large-files",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const { bavail, bsize } = await disk.statfs(scratch.volume);
     if (bavail * bsize < 2 * LARGE_BYTES) {
       return warn("not tested: less than 8 GiB free", "Files over 4 GiB may or may not work.");

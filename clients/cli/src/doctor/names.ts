@@ -11,7 +11,7 @@ export const createExclusive: Check = {
   name: "create-exclusive",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const make = async (file: string) => (await disk.open(file, "wx")).close();
     await make(scratch.at(this.name, "taken"));
     const again = await codeOf(make(scratch.at(this.name, "taken")));
@@ -33,7 +33,7 @@ export const linkExclusive: Check = {
   name: "link",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const [first, second, other] = ["first", "second", "other"].map((name) => scratch.at(this.name, name));
     await disk.writeFile(first!, "first");
     await disk.writeFile(other!, "other");
@@ -65,7 +65,7 @@ export const linkExclusive: Check = {
 export const caseSensitive: Check = {
   name: "case-sensitive",
   async run(scratch) {
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     await scratch.disk.writeFile(scratch.at(this.name, "name"), "");
     return (await exists(scratch, scratch.at(this.name, "NAME")))
       ? fail("`name` is also found as `NAME`", "Two paths would be one file, with two locks and two histories (I13).")
@@ -77,7 +77,7 @@ export const caseSensitive: Check = {
 export const unicodeNames: Check = {
   name: "unicode-names",
   async run(scratch) {
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     await scratch.disk.writeFile(scratch.at(this.name, NFC), "");
     const listed = await scratch.disk.readdir(scratch.at(this.name));
     if (listed.length !== 1 || listed[0] !== NFC) {
@@ -98,7 +98,7 @@ export const modeBits: Check = {
   name: "mode-bits",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const file = scratch.at(this.name, "file");
     await disk.writeFile(file, "");
     const wrong: string[] = [];

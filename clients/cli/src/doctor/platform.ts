@@ -74,7 +74,7 @@ export const procFd: Check = {
   name: "proc-self-fd",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const dir = scratch.at(this.name);
     await using handle = await disk.open(dir, "r");
     const through = `/proc/self/fd/${handle.fd}`;

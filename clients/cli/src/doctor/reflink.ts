@@ -8,7 +8,7 @@ export const reflink: Check = {
   name: "reflink",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const source = scratch.at(this.name, "source");
     await disk.writeFile(source, Buffer.alloc(SIZE_BYTES, 1));
     const clone = disk.copyFile(source, scratch.at(this.name, "clone"), constants.COPYFILE_FICLONE_FORCE);

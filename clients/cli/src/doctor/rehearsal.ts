@@ -38,7 +38,7 @@ class Rehearsal {
 
   async run(): Promise<void> {
     this.step = "making directories";
-    await this.scratch.room(this.name);
+    await this.scratch.subdirectory(this.name);
     for (const directory of ["staging", "committed", "batons", "objects", "live"])
       await this.disk.mkdir(this.scratch.at(this.name, directory), { mode: 0o700 });
     await using staging = await this.open("staging");

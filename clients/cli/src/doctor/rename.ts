@@ -16,7 +16,7 @@ export const renameAtomic: Check = {
   name: "rename-atomic",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const live = scratch.at(this.name, "live");
     await disk.writeFile(live, Buffer.alloc(SIZE_BYTES, 0));
     const reader = await startReader(live);
@@ -71,7 +71,7 @@ export const renameSource: Check = {
   name: "rename-source-gone",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const gone = await codeOf(disk.rename(scratch.at(this.name, "absent"), scratch.at(this.name, "target")));
     let doubled = 0;
     for (let round = 0; round < ROUNDS; round++) {
@@ -95,7 +95,7 @@ export const openReader: Check = {
   name: "open-file-stays",
   async run(scratch) {
     const { disk } = scratch;
-    await scratch.room(this.name);
+    await scratch.subdirectory(this.name);
     const live = scratch.at(this.name, "live");
     const staged = scratch.at(this.name, "staged");
     await disk.writeFile(live, "before");

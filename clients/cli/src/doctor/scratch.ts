@@ -45,7 +45,7 @@ export class Scratch {
   }
 
   /** Makes the directory of a check. */
-  async room(check: string): Promise<void> {
+  async subdirectory(check: string): Promise<void> {
     await this.disk.mkdir(this.at(check), { recursive: true });
   }
 

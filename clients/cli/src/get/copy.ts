@@ -205,7 +205,7 @@ export class Copy {
 
   async #name(staged: string, file: Placed): Promise<void> {
     try {
-      this.names.checkTwins(file.into);
+      this.names.checkCollisions(file.into);
       renameSync(onDisk(staged), onDisk(file.into));
     } catch (error) {
       rmSync(onDisk(staged), { force: true });

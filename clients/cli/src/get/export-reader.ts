@@ -6,7 +6,7 @@ import {
   DIGEST,
   decodeTime,
   paddingOf,
-  recordsIn,
+  paxRecordsIn,
   unpackedModeOf,
   xattrNamesIn,
 } from "#services/model/pax.js";
@@ -15,7 +15,9 @@ import { isLabel, SELINUX, selinuxTypeOf } from "#services/model/xattrs.js";
 import type { Entry } from "./entry.js";
 
 /** Where a header has its mode, its size and its type. */
-const [MODE_AT, SIZE_AT, TYPE_AT] = [100, 124, 156];
+const MODE_AT = 100;
+const SIZE_AT = 124;
+const TYPE_AT = 156;
 const TYPES: Readonly<Record<string, Entry["type"]>> = { 0: "file", 1: "file", 2: "symlink", 5: "directory" };
 /** A replica's own reader takes no more. */
 const RECORDS_BYTES_MAX = 1024 * 1024;
@@ -72,14 +74,18 @@ const octalAt = (bytes: Buffer, at: number, length: number): number =>
 
 function entryOf(extended: Buffer, header: Buffer): ExportedEntry {
   const records = new Map<string, Buffer>();
-  for (const record of recordsIn(extended)) {
+  for (const record of paxRecordsIn(extended)) {
     if (!record) throw new NoExportError();
     records.set(record[0], record[1]);
   }
   const text = (key: string): string => records.get(key)?.toString("latin1") ?? "";
   const flag = header.toString("latin1", TYPE_AT, TYPE_AT + 1);
-  const [type, name, link] = [TYPES[flag], records.get("path"), records.get("linkpath")];
-  const [mode, sizeBytes, comment] = [octalAt(header, MODE_AT, 8), Number(text("size")), text("comment")];
+  const type = TYPES[flag];
+  const name = records.get("path");
+  const link = records.get("linkpath");
+  const mode = octalAt(header, MODE_AT, 8);
+  const sizeBytes = Number(text("size"));
+  const comment = text("comment");
   const isLink = flag === "1" || flag === "2";
   if (!type || !name || Number.isNaN(mode) || !/^\d{1,15}$/.test(text("size")) || (isLink && !link))
     throw new NoExportError();

@@ -17,7 +17,7 @@ export async function makeLink(
   const found = foundAt(into);
   if (found && !found.isFile() && !found.isSymbolicLink())
     throw new NameTaken(`${into} is neither a file nor a link; remove it`);
-  names.checkTwins(into);
+  names.checkCollisions(into);
   names.makeParent(into);
   const staged = onDisk(stagedBeside(into));
   await symlink(Buffer.from(link), staged);

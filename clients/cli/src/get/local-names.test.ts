@@ -14,6 +14,6 @@ test("a file that was written under another name is refused, and one that was th
   names.add(at("Readme"));
   // What a file system that ignores case would show.
   await link(at("Readme"), at("README"));
-  assert.throws(() => names.checkTwins(at("README")), NameTaken);
-  for (const name of ["Readme", "readme", "before", "missing"]) names.checkTwins(at(name));
+  assert.throws(() => names.checkCollisions(at("README")), NameTaken);
+  for (const name of ["Readme", "readme", "before", "missing"]) names.checkCollisions(at(name));
 });

@@ -50,7 +50,7 @@ export class LocalNames {
 
   /** A new directory gets the mode. One that exists loses the rights to read and to pass that the mode does not give. */
   makeDirectory(local: string, mode: number): void {
-    this.checkTwins(local);
+    this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
     const now = this.#note(local, isNew) & 0o7777;
     const wanted = isNew ? (now & 0o7000) | mode | OWNER : now & ~(~mode & 0o055);
@@ -74,11 +74,11 @@ export class LocalNames {
   }
 
   /** Throws NameTaken if `local` was written under another name, as on a file system that ignores case. */
-  checkTwins(local: string): void {
-    for (const twin of this.#written.get(foldedName(local)) ?? []) {
-      const [one, other] = twin === local ? [] : [foundAt(twin), foundAt(local)];
+  checkCollisions(local: string): void {
+    for (const collision of this.#written.get(foldedName(local)) ?? []) {
+      const [one, other] = collision === local ? [] : [foundAt(collision), foundAt(local)];
       if (one && one.dev === other?.dev && one.ino === other.ino)
-        throw new NameTaken(`here it has the same name as ${twin}`);
+        throw new NameTaken(`here it has the same name as ${collision}`);
     }
   }
 

@@ -81,7 +81,10 @@ export class Report {
   /** Throws unless all was read. */
   async end(): Promise<void> {
     const { output, signal } = this.context;
-    const [failed, leftOut, links, skipped] = [this.#failed, this.#leftOut, this.#links, this.#skipped.length];
+    const failed = this.#failed;
+    const leftOut = this.#leftOut;
+    const links = this.#links;
+    const skipped = this.#skipped.length;
     for (const line of this.#unknown.lines) output.note(line);
     const refused = this.refusedLinks.size;
     if (refused > 0)

@@ -24,7 +24,8 @@ type Change = Revision | { readonly revision: bigint; readonly kind?: undefined 
 
 /** The changes of a path up to `newest` that still count, newest first. An undo and what it took back cancel out. */
 async function* inEffect({ client, signal }: AgentContext, path: string, newest?: bigint): AsyncGenerator<Change> {
-  let [next, read] = [newest, 0];
+  let next = newest;
+  let read = 0;
   try {
     for await (const each of client.revisions(path, { pageSize: PAGE_SIZE, signal })) {
       next ??= each.revision;

@@ -27,7 +27,8 @@ export const glob = tool({
     const { directory, recursive } = reachOf(plain);
     const walk = new Walk(context, volumePath(path), ["glob", pattern, exclude], cursor);
     const found = new BoundedText(limit);
-    let [matches, stops] = [0, 0];
+    let matches = 0;
+    let stops = 0;
     const answer = (next?: Position) => ({ matches, ...walk.facts(next), text: found.text });
     for await (const page of walk.pages(volumePath(`${path}/${directory}`), recursive)) {
       for (const { position, relative, file, leftOut } of page) {

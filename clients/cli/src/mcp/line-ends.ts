@@ -71,7 +71,8 @@ function sourcesOf(old: string[], lines: string[]): number[] {
   if (!changes) return lines.map((_, at) => Math.min(at, old.length - 1));
   const sources: number[] = [];
   // The old lines from `replaced` up to `next` were removed just before.
-  let [replaced, next] = [0, 0];
+  let replaced = 0;
+  let next = 0;
   for (const { added, removed, count } of changes) {
     if (removed) next += count;
     else if (added) for (let at = 0; at < count; at++) sources.push(Math.max(0, Math.min(replaced + at, next - 1)));

@@ -12,11 +12,11 @@ const PAGE_SIZE = 200;
 /** A search that finds little still answers soon, with a cursor. */
 const PAGES_MAX = 100;
 
-const PLACE = { path: DIRECTORY, cursor: CURSOR };
+const POSITION = { path: DIRECTORY, cursor: CURSOR };
 
 export const list = tool({
   description: "List a directory. If the answer has nextCursor, there is more.",
-  input: z.strictObject({ ...PLACE, recursive: defaulted(z.boolean(), false).describe("Everything below it, too") }),
+  input: z.strictObject({ ...POSITION, recursive: defaulted(z.boolean(), false).describe("Everything below it, too") }),
   run: (context, listing) => entriesOf(context, listing, () => true),
 });
 
@@ -28,9 +28,9 @@ export const search = tool({
     pattern: TEXT.min(1).describe(
       "A piece of the path, in any case: budget. Or its end, with * for any text: *.md, notes/*.txt. No other wildcards",
     ),
-    ...PLACE,
+    ...POSITION,
   }),
-  run: (context, { pattern, ...place }) => entriesOf(context, { ...place, recursive: true }, matcherOf(pattern)),
+  run: (context, { pattern, ...position }) => entriesOf(context, { ...position, recursive: true }, matcherOf(pattern)),
 });
 
 /** Uses no regular expression, which would take very long with many stars. */

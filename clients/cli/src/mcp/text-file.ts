@@ -78,7 +78,9 @@ export const jsonBytes = (text: string): number => Buffer.byteLength(JSON.string
 export function rangeOf(whole: string, offset: number, limitBytes: number): { start: number; end: number } {
   if (offset > whole.length) throw new CliError(`The offset lies behind the end, which is at ${whole.length}.`);
   const start = /[\udc00-\udfff]/.test(whole.charAt(offset)) ? offset - 1 : offset;
-  let [end, lineEnd, sizeBytes] = [start, start, 0];
+  let end = start;
+  let lineEnd = start;
+  let sizeBytes = 0;
   for (const character of whole.slice(start)) {
     sizeBytes += jsonBytes(character);
     if (sizeBytes > limitBytes) return { start, end: lineEnd > start ? lineEnd : end };

@@ -153,9 +153,9 @@ class Preview {
   }
 
   addDiff(path: string, older: string | undefined, newer: string): void {
-    const hasRoom = older !== undefined && this.text.length < DIFFS_LENGTH_MAX && this.spentMs < DIFF_MS_MAX;
+    const hasSpace = older !== undefined && this.text.length < DIFFS_LENGTH_MAX && this.spentMs < DIFF_MS_MAX;
     const startMs = performance.now();
-    const diff = hasRoom ? unifiedDiff(path, [older, newer], ["now", "new"], DIFF_MS_MAX - this.spentMs) : undefined;
+    const diff = hasSpace ? unifiedDiff(path, [older, newer], ["now", "new"], DIFF_MS_MAX - this.spentMs) : undefined;
     this.spentMs += performance.now() - startMs;
     const why = older === undefined ? "its present text cannot be read" : "the differences are too large";
     this.text += diff ?? `change ${path} (no diff: ${why})\n`;

@@ -54,7 +54,8 @@ function timeIf(text: string, now: Date): Date | undefined {
 export async function diffTree(context: CommandContext, typed: string, flags: TreeDiffFlags): Promise<void> {
   const { client, output, signal } = context;
   const path = volumePath(typed);
-  const [base, target] = [await pointOf(context, flags.from), await pointOf(context, flags.to)];
+  const base = await pointOf(context, flags.from);
+  const target = await pointOf(context, flags.to);
   if (!base && !target)
     throw new CliError("Say with --from since when to compare: a time, a snapshot or an operation.", EXIT.usage);
   const { patch = false, unified } = flags;

@@ -65,7 +65,8 @@ async function logTree(
   path: string,
   { limit = Number.POSITIVE_INFINITY }: LogOptions,
 ): Promise<number> {
-  let [shown, warning] = [0, ""];
+  let shown = 0;
+  let warning = "";
   const onWarning = (text: string): void => {
     warning = text;
   };

@@ -47,7 +47,8 @@ export function viewOf({ client, output, signal }: CommandContext, flags: PointF
 /** A path that history does not know is reported like a name that a listing leaves out. */
 function leftOutOf({ path, note }: PathNote): LeftOutEntry {
   const at = path.lastIndexOf("/");
-  const [directory, name] = [path.slice(0, Math.max(0, at)), Buffer.from(path.slice(at + 1) || ".")];
+  const directory = path.slice(0, Math.max(0, at));
+  const name = Buffer.from(path.slice(at + 1) || ".");
   return {
     $typeName: "safefile.v1.LeftOutEntry",
     directory,

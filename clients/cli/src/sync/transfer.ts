@@ -16,7 +16,7 @@ export interface TransferFlags extends Pick<ChangeFlags, "requestId" | "label" |
   readonly keepFormat?: boolean;
 }
 
-export function observed({ client, signal, timeoutMs, output, progress: wish }: CommandContext): SyncContext {
+export function observed({ client, signal, timeoutMs, output, progress: options }: CommandContext): SyncContext {
   let bar: Progress | undefined;
   const garbage = new TransferGarbage();
   return {
@@ -25,7 +25,7 @@ export function observed({ client, signal, timeoutMs, output, progress: wish }: 
     timeoutMs,
     onProgress({ task, phase, ...counts }) {
       if (phase === "send") garbage.note(counts.bytesDone);
-      bar ??= new Progress(output, task, wish);
+      bar ??= new Progress(output, task, options);
       return bar.update(phase === "done" ? counts : { ...counts, phase });
     },
     onTaskEnd() {

@@ -105,7 +105,8 @@ export async function digestAll(
   const result: Digests = { digested: [], unread: [], vanished: [], changing: [] };
   const held = toHold(files);
   const buffer = Buffer.allocUnsafe(PIECE_BYTES);
-  let [bytesDone, turnBytes] = [0, 0];
+  let bytesDone = 0;
+  let turnBytes = 0;
   const endTurn = async (moreBytes = 0): Promise<void> => {
     turnBytes = 0;
     await onProgress(result.digested.length, bytesDone + moreBytes);

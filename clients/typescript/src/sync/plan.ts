@@ -62,7 +62,8 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
   }
   const isInTheWay = ({ path }: Change): boolean =>
     ancestorsOf(target.relativeOf(path)).some((each) => replaced.has(each));
-  const [first, last] = [removals.filter(isInTheWay), removals.filter((each) => !isInTheWay(each))];
+  const first = removals.filter(isInTheWay);
+  const last = removals.filter((each) => !isInTheWay(each));
   return { changes: [...first, ...changes, ...last], unchanged, leftOut, hasInvalidName };
 }
 

@@ -40,7 +40,8 @@ export class Releases {
     const { client, signal } = context;
     // The link comes first. Each switch holds only while it is still the same.
     const releases = new Releases(context, path, await client.stat(path, { signal }).catch(unlessNotFound));
-    const [directories, marked] = [new Map<number, FileInfo>(), new Set<number>()];
+    const directories = new Map<number, FileInfo>();
+    const marked = new Set<number>();
     try {
       for await (const entry of client.list(releases.directory, { signal })) {
         const [, digits, ending] = NUMBERED.exec(posix.basename(entry.path)) ?? [];

@@ -1,5 +1,5 @@
 import jsonc from "jsonc-parser";
-import { MalformedError, type Parsed, placeAt } from "./parsed.js";
+import { MalformedError, type Parsed, positionAt } from "./parsed.js";
 
 const PROBLEMS: Readonly<Record<string, string>> = {
   InvalidSymbol: "this is no value; a text needs double quotation marks",
@@ -21,7 +21,7 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 /** Parses JSON as RFC 8259 has it. `JSON.parse` alone often names no place, and takes a key twice. */
 export function parseJson(text: string): Parsed[] {
   const refuse = (problem: string, offset: number): never => {
-    throw new MalformedError(problem, placeAt(text, offset));
+    throw new MalformedError(problem, positionAt(text, offset));
   };
   if (text.startsWith("\ufeff")) refuse("it begins with a byte-order mark; save it as UTF-8 without one", 0);
   const objects: Set<string>[] = [];
@@ -36,7 +36,7 @@ export function parseJson(text: string): Parsed[] {
     onError: (code, offset) => refuse(PROBLEMS[jsonc.printParseErrorCode(code)] ?? "this is not allowed", offset),
   };
   jsonc.visit(text, visitor, { disallowComments: true });
-  return [{ value: () => JSON.parse(text), placeOf: (keys) => placeAt(text, offsetOf(text, keys)) }];
+  return [{ value: () => JSON.parse(text), positionOf: (keys) => positionAt(text, offsetOf(text, keys)) }];
 }
 
 function offsetOf(text: string, keys: readonly string[]): number {

@@ -8,7 +8,7 @@ export interface Parsed {
   /** Its data in the types of JSON. */
   value(): unknown;
   /** Where the value with these keys and indexes is written, or the nearest one above it. */
-  placeOf(keys: readonly string[]): TextPosition | undefined;
+  positionOf(keys: readonly string[]): TextPosition | undefined;
 }
 
 /** A text is not well-formed. */
@@ -21,8 +21,9 @@ export class MalformedError extends Error {
   }
 }
 
-export function placeAt(text: string, offset: number): TextPosition {
-  let [line, start] = [1, 0];
+export function positionAt(text: string, offset: number): TextPosition {
+  let line = 1;
+  let start = 0;
   for (const { 0: end, index } of text.slice(0, offset).matchAll(/\r\n?|\n/g))
     [line, start] = [line + 1, index + end.length];
   return { line, column: offset - start + 1 };

@@ -37,14 +37,14 @@ export function dialectOf(schema: unknown, inherited: string): string {
   throw new Error(`$schema is ${schema.$schema}, but only the drafts 4, 6, 7, 2019-09 and 2020-12 are known`);
 }
 
-/** Every place that a `$ref` may point to stays where it is. `place` is "unknown" below a keyword that no draft has. */
-export function portable(schema: unknown, inherited: string, place: "root" | "known" | "unknown" = "root"): unknown {
-  const below = place === "root" ? "known" : place;
+/** Every place that a `$ref` may point to stays where it is. `position` is "unknown" below a keyword that no draft has. */
+export function portable(schema: unknown, inherited: string, position: "root" | "known" | "unknown" = "root"): unknown {
+  const below = position === "root" ? "known" : position;
   if (Array.isArray(schema)) return schema.map((each) => portable(each, inherited, below));
   if (!isObject(schema)) return schema;
-  const dialect = place === "unknown" ? inherited : dialectOf(schema, inherited);
+  const dialect = position === "unknown" ? inherited : dialectOf(schema, inherited);
   const isOld = dialect.includes("/draft-0");
-  const kept = Object.entries(schema).filter(([key]) => place === "unknown" || !DROPPED.has(key));
+  const kept = Object.entries(schema).filter(([key]) => position === "unknown" || !DROPPED.has(key));
   const fields = mapped(Object.fromEntries(kept), (key, value) => {
     if (key === "$schema" && typeof value === "string") return [key, dialect];
     if (key === "pattern" && typeof value === "string") return [key, unicodePattern(value)];
@@ -54,10 +54,10 @@ export function portable(schema: unknown, inherited: string, place: "root" | "kn
     const nameOf = key === "patternProperties" ? unicodePattern : String;
     return [key, mapped(value, (name, each) => [nameOf(name), portable(each, dialect, below)])];
   });
-  if (dialect === DEFAULT_DIALECT && place !== "unknown") return withBounds(withTuple(withDependencies(fields)));
+  if (dialect === DEFAULT_DIALECT && position !== "unknown") return withBounds(withTuple(withDependencies(fields)));
   if (!isOld) return withDependencies(fields);
-  const isBare = place === "known" && Object.keys(fields).length === 1;
-  return typeof fields.$ref === "string" && !isBare ? withoutSiblings(fields, place === "root") : fields;
+  const isBare = position === "known" && Object.keys(fields).length === 1;
+  return typeof fields.$ref === "string" && !isBare ? withoutSiblings(fields, position === "root") : fields;
 }
 
 /**

@@ -60,7 +60,8 @@ addKeyword<number>({
 
 /** Compares the numbers as they are written, in decimal digits: 0.07 is a multiple of 0.01. */
 function isMultiple(number: number, divisor: number): boolean {
-  const [[digits, exponent], [ofDigits, ofExponent]] = [decimalOf(number), decimalOf(divisor)];
+  const [digits, exponent] = decimalOf(number);
+  const [ofDigits, ofExponent] = decimalOf(divisor);
   const scale = 10n ** BigInt(Math.abs(exponent - ofExponent));
   return (exponent >= ofExponent ? (digits * scale) % ofDigits : digits % (ofDigits * scale)) === 0n;
 }

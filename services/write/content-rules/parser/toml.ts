@@ -10,7 +10,7 @@ export function parseToml(source: string): Parsed[] {
   const text = source.replace(/^\ufeff/, "");
   try {
     const table = tableOf(text);
-    return [{ value: () => asJson(table), placeOf: (keys) => placeOf(text, keys) }];
+    return [{ value: () => asJson(table), positionOf: (keys) => positionOf(text, keys) }];
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const { message, line, column } = error;
@@ -29,7 +29,7 @@ function asJson(value: unknown): unknown {
 }
 
 /** The library keeps no places. So this searches for the longest beginning of the text that lacks the value. */
-function placeOf(text: string, keys: readonly string[]): TextPosition | undefined {
+function positionOf(text: string, keys: readonly string[]): TextPosition | undefined {
   const lines = text.split(/(?<=\n)/);
   let leftChars = SEARCH_CHARS_MAX;
   let lacking = 0;

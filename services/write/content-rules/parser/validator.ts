@@ -50,7 +50,7 @@ export class Validator {
       .sort((a, b) => keysOf(b).length - keysOf(a).length);
     const demands = new Set(failures.found.flatMap((each) => (each.pointer === pointer ? each.demand : [])));
     const problem = `${pointer || "the document"} ${[...demands].join(", or ") || "does not fit the schema"}`;
-    return { check: "schema", problem, pointer, ...document.placeOf(keysOf(pointer)) };
+    return { check: "schema", problem, pointer, ...document.positionOf(keysOf(pointer)) };
   }
 }
 
@@ -71,10 +71,10 @@ function idOf(file: SchemaFile): string {
 function problemOf(error: Error): string {
   if (error instanceof MalformedError) return `line ${error.place.line}: ${error.message}`;
   if (error instanceof InvalidSchemaError) {
-    const places = error.output.errors?.map(({ instanceLocation }) =>
+    const positions = error.output.errors?.map(({ instanceLocation }) =>
       decodeURI(instanceLocation.replace(/^[^#]*#/, "")),
     );
-    return `schema is invalid at ${places?.sort((a, b) => b.length - a.length)[0] || "its top"}`;
+    return `schema is invalid at ${positions?.sort((a, b) => b.length - a.length)[0] || "its top"}`;
   }
   const isReference = /^(No such anchor|No schema found|Value at)/.test(error.message);
   return isReference ? `can't resolve reference: ${error.message}` : error.message;

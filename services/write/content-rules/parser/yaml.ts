@@ -1,5 +1,5 @@
 import { type Document, isAlias, isMap, isNode, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
-import { MalformedError, type Parsed, placeAt } from "./parsed.js";
+import { MalformedError, type Parsed, positionAt } from "./parsed.js";
 
 /** The library's default of 100 refuses long files of CI jobs. This still stops aliases that multiply each other. */
 const ALIASES_MAX = 10_000;
@@ -16,7 +16,7 @@ export function parseYaml(source: string): Parsed[] {
   // The library does not take a lone carriage return for the line break that it is.
   const text = source.replace(/^\ufeff/, "").replace(/\r(?!\n)/g, "\n");
   const refuse: Refuse = (problem, offset) => {
-    throw new MalformedError(problem, placeAt(text, offset));
+    throw new MalformedError(problem, positionAt(text, offset));
   };
   if (CONTROL.test(text)) refuse("a control character must be escaped", text.search(CONTROL));
   // The library's own search for repeated keys takes quadratic time.
@@ -28,9 +28,12 @@ export function parseYaml(source: string): Parsed[] {
     checkNames(document, refuse);
     const { contents } = document;
     if (!contents || (isScalar(contents) && contents.value === null && !contents.source)) continue;
-    parsed.push({ value: () => dataOf(document, refuse), placeOf: (keys) => placeAt(text, offsetOf(document, keys)) });
+    parsed.push({
+      value: () => dataOf(document, refuse),
+      positionOf: (keys) => positionAt(text, offsetOf(document, keys)),
+    });
   }
-  return parsed.length > 0 ? parsed : [{ value: () => null, placeOf: () => ({ line: 1 }) }];
+  return parsed.length > 0 ? parsed : [{ value: () => null, positionOf: () => ({ line: 1 }) }];
 }
 
 /** Refuses a key that is there twice, and an alias without its anchor. */

@@ -1,0 +1,100 @@
+import { TREE_PATHS_MAX } from "../model/large-change.js";
+
+/** Something of which a replica or a volume has only so much, and which callers can fill. */
+export interface Quota {
+  /** What is counted, as errors name it. */
+  readonly what: string;
+  /** A number, or the setting that holds it. */
+  readonly limit: number | string;
+  /** The setting that errors name, if it is not `limit`. */
+  readonly setting?: string;
+  /**
+   * An identity's share is half of the limit. `strict`: it never gets more. `lent`: it may use all that is free. Those
+   * who are within their share may then exceed the limit by a reserve, so nobody can fill the place alone.
+   */
+  readonly share: "strict" | "lent";
+  /** Each call of these RPCs holds one, from the check of its rights to its end. Their handlers count nothing. */
+  readonly rpcs?: readonly string[];
+  /** It is counted on the volume, for all replicas together. */
+  readonly isOnVolume?: true;
+  /** Waiting frees none of it: the field to which the refusal refers, and what to do. */
+  readonly kept?: { readonly field: string; readonly advice: string };
+  readonly retryAfterMs?: number;
+}
+
+const DELETE_SNAPSHOTS = "delete snapshots that you no longer need, or ask an administrator to";
+
+/** All scarce places. `Shares` hands them out, and `make docs` lists them in docs/internals/background.md. */
+export const QUOTAS = {
+  // Every call but those of the next row.
+  calls: { what: "calls under way", limit: "callsMax", setting: "operationsMax", share: "strict" },
+  // Apart from the others, so that a busy caller does not lose its locks.
+  lockCalls: {
+    what: "renewals and releases of locks under way",
+    limit: "callsMax",
+    setting: "operationsMax",
+    share: "strict",
+    rpcs: ["RenewLock", "ReleaseLock"],
+  },
+  // A stream of requests waits here until a message names a path on which its caller has a right.
+  newStreams: {
+    what: "streams that have named no path yet",
+    limit: "callsMax",
+    setting: "operationsMax",
+    share: "lent",
+  },
+  // Paths count. They bound memory and open files (I14).
+  operations: { what: "operations under way", limit: "operationsMax", share: "strict" },
+  // Small transactions still fit beside one of the largest size.
+  treePaths: { what: "paths of large transactions", limit: TREE_PATHS_MAX + 30_000, share: "lent" },
+  // memory/consumers.ts says what draws on it.
+  memory: { what: "KiB of memory for calls", limit: "callKibMax", setting: "memoryBytesMax", share: "lent" },
+  reads: {
+    what: "reads under way",
+    limit: "readsMax",
+    share: "strict",
+    rpcs: ["ReadFile", "ReadRevision", "ReadPast", "DiffRevisions", "ExportTree"],
+  },
+  // An archive keeps its paths in memory.
+  exports: { what: "exports under way", limit: 8, share: "strict", rpcs: ["ExportTree"] },
+  imports: { what: "archives being received", limit: 8, share: "strict", rpcs: ["ImportTree"] },
+  // These read a whole tree.
+  scans: { what: "scans of trees under way", limit: 8, share: "strict", rpcs: ["DiffTree", "GetUsage"] },
+  comparisons: {
+    what: "comparisons of trees under way",
+    limit: "capturesMax",
+    share: "lent",
+    rpcs: ["GetStatus", "CheckExcludes"],
+  },
+  // Each has a thread, and both sides in memory.
+  diffs: { what: "large diffs under way", limit: 4, share: "strict" },
+  fileWatches: { what: "watches of files", limit: "watchersMax", share: "strict", rpcs: ["WatchFiles"] },
+  lockWatches: { what: "watches of locks", limit: "lockWatchesMax", share: "strict", rpcs: ["WatchLocks"] },
+  eventWatches: { what: "watches of events", limit: "eventWatchesMax", share: "lent", rpcs: ["WatchEvents"] },
+  auditChecks: { what: "verification of the audit trail", limit: 1, share: "strict", rpcs: ["VerifyAudit"] },
+  mirrorChecks: { what: "verification of the mirror", limit: 1, share: "strict", rpcs: ["VerifyMirror"] },
+  restores: { what: "restores under way", limit: "restoresMax", share: "strict" },
+  captures: { what: "captures under way", limit: "capturesMax", share: "strict" },
+  treeJobs: { what: "tree jobs under way", limit: "treeJobsMax", share: "strict" },
+  locks: { what: "locks", limit: "locksMax", share: "strict", isOnVolume: true, retryAfterMs: 1_000 },
+  uploads: { what: "unfinished uploads", limit: "uploadsKeptMax", share: "lent", isOnVolume: true },
+  // Every swap of the manifest writes all snapshots and pins.
+  snapshots: { what: "snapshots", limit: 1_000, share: "lent", kept: { field: "name", advice: DELETE_SNAPSHOTS } },
+  snapshotBytes: {
+    what: "bytes for the names, paths and globs of all snapshots",
+    limit: 512 * 1024,
+    share: "lent",
+    kept: { field: "name", advice: `use fewer globs, ${DELETE_SNAPSHOTS}` },
+  },
+  pins: {
+    what: "pinned revisions",
+    limit: 10_000,
+    share: "lent",
+    kept: { field: "pinned", advice: "unpin revisions that you no longer need, or ask an administrator to" },
+  },
+} as const satisfies Record<string, Quota>;
+
+export type QuotaName = keyof typeof QUOTAS;
+
+/** The setting that holds the limit of a place. */
+export type LimitOf<Name extends QuotaName> = Readonly<Record<Extract<(typeof QUOTAS)[Name]["limit"], string>, number>>;

@@ -1,0 +1,215 @@
+import { createHash, type Hash, hash } from "node:crypto";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { crc32c } from "@node-rs/crc32";
+import {
+  type ContentChunk,
+  type ContentHeader,
+  ContentHeaderSchema,
+  type ContentTrailer,
+  OwnershipSchema,
+} from "#gen/common_pb.js";
+import { awaitMemory } from "../access/call-memory.js";
+import { OWN_WORK } from "../access/shares.js";
+import { LinkRevisionError, meaningOf, RevisionCorruptError } from "../errors/index.js";
+import { sameBytes } from "../model/content.js";
+import type { FileInfo, RevisionInfo } from "../model/file-info.js";
+import type { FilePath } from "../model/path.js";
+import { spelled } from "../model/spelling.js";
+import { spend } from "../model/spent-buffers.js";
+import { SELINUX, selinuxTypeOf } from "../model/xattrs.js";
+import type { Files } from "../read/query/files.js";
+import type { Revisions } from "../read/query/revisions.js";
+import type { Export } from "../restore/tar/exports.js";
+import { ContentCorruptError, readHandle, type Store } from "../storage/objects/store.js";
+import type { Ownership } from "../volume/default-ownership.js";
+import { codeOf, type Handle } from "../volume/volume.js";
+import type { Several } from "./grpc/answer-stream.js";
+import { canonicalPath, checkPosition, refuse } from "./grpc/fields.js";
+import { toFileInfo, toRevision } from "./grpc/messages.js";
+
+/** A read up to this size never waits for memory. */
+const SHORT_BYTES_MAX = 64 * 1024;
+
+/** One message of a download: the oneof that ReadFile and ReadRevision share. */
+export interface DownloadMessage {
+  part:
+    | { case: "header"; value: ContentHeader }
+    | { case: "chunk"; value: Omit<ContentChunk, "$typeName"> }
+    | { case: "trailer"; value: Omit<ContentTrailer, "$typeName"> };
+}
+
+/** A call makes its signal only when it is asked for, which a short read need not pay. */
+type Call = { readonly signal: AbortSignal };
+
+interface Range {
+  readonly path: FilePath;
+  readonly offset: number;
+  /** 0 reads to the end. */
+  readonly limit: number;
+  /** Its end ends a wait for memory. */
+  readonly call?: Call;
+}
+
+/** Reads and checks the range that a request asks for. */
+export const rangeOf = (request: { path: string; offset: bigint; limit: bigint }, call: Call): Range => ({
+  path: canonicalPath(request.path),
+  offset: checkPosition(request.offset, "offset"),
+  limit: checkPosition(request.limit, "limit"),
+  call,
+});
+
+/** Sends contents as header, chunks and trailer. A stream that was cut off or is damaged has no trailer (I9). */
+export class ContentSender {
+  constructor(
+    private readonly volumeName: string,
+    private readonly files: Files,
+    private readonly revisions: Revisions,
+    private readonly store: Store,
+    private readonly defaultOwnership?: Ownership,
+  ) {}
+
+  private headerOf(fields: MessageInitShape<typeof ContentHeaderSchema>): DownloadMessage {
+    const value = create(ContentHeaderSchema, fields);
+    if (this.defaultOwnership) value.defaultOwnership = create(OwnershipSchema, this.defaultOwnership);
+    return { part: { case: "header", value } };
+  }
+
+  async live(range: Range): Promise<Several<DownloadMessage>> {
+    return (await this.whole(range)) ?? this.opened(range);
+  }
+
+  /** All of a small live file, to be sent in one write. Undefined when `opened` has to look closer. */
+  private async whole(range: Range): Promise<[DownloadMessage, ...DownloadMessage[]] | undefined> {
+    const known = await this.files.whole(range.path);
+    if (!known) return undefined;
+    const { info, bytes } = known;
+    const sha256 = hash("sha256", bytes, "buffer");
+    if (!info.sha256 || !sameBytes(sha256, info.sha256)) return undefined;
+    const [from, to] = within(range, info.sizeBytes);
+    const data = bytes.subarray(from, to);
+    return [
+      this.headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) }),
+      ...(data.length > 0 ? [chunkOf(data, from)] : []),
+      trailerOf(data.length, data.length === bytes.length ? sha256 : undefined),
+    ];
+  }
+
+  private async *opened(range: Range): AsyncGenerator<DownloadMessage> {
+    const { handle, info } = await this.files.open(range.path);
+    await using open = handle;
+    const [from, to] = within(range, info.sizeBytes);
+    yield this.headerOf({
+      file: toFileInfo(this.volumeName, info),
+      offset: BigInt(from),
+      sizeBytes: BigInt(to - from),
+    });
+    const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
+    const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), [from, to], range.call, digest);
+    const sha256 = digest?.digest();
+    // By its attributes the file is the head, but its bytes differ: it was damaged on the disk.
+    if (sha256 && info.sha256 && !sameBytes(sha256, info.sha256))
+      throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: "live file" });
+    yield trailerOf(sentBytes, sha256);
+  }
+
+  /**
+   * The bytes of an open live file. A network file system may refuse the rest of a file that is replaced meanwhile. Then
+   * they come from the store.
+   */
+  private async *bytesOf(open: Handle, info: FileInfo, from: number, to: number): AsyncGenerator<Uint8Array> {
+    let at = from;
+    try {
+      for await (const data of readHandle(open, from, to)) {
+        yield data;
+        at += data.length;
+      }
+    } catch (error) {
+      const isLost = info.revision > 0 && meaningOf(codeOf(error) ?? "") === "disconnected";
+      const content = isLost ? (await this.revisions.find(info.path as FilePath, info.revision)).content : undefined;
+      if (!content) throw error;
+      yield* this.store.read(content, at, to - at);
+    }
+  }
+
+  async *revision(range: Range, revision: number | RevisionInfo): AsyncGenerator<DownloadMessage> {
+    const info = typeof revision === "number" ? await this.revisions.find(range.path, revision) : revision;
+    const content = info.content;
+    if (!content) refuse("revision", `${info.revision} is a delete and has no content`, "content");
+    if (content.link)
+      throw new LinkRevisionError({ path: range.path, revision: info.revision, target: spelled(content.link) });
+    const [from, to] = within(range, content.sizeBytes);
+    yield this.headerOf({
+      revision: toRevision(this.volumeName, info),
+      revisionOwnership: { ...content.owner, selinuxType: selinuxTypeOf(content.systemXattrs?.[SELINUX]) },
+      offset: BigInt(from),
+      sizeBytes: BigInt(to - from),
+    });
+    try {
+      const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), [from, to], range.call);
+      // The store has compared these bytes with the digest.
+      yield trailerOf(sentBytes, from === 0 && to === content.sizeBytes ? content.sha256 : undefined);
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError)) throw error;
+      throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: error.where }, error);
+    }
+  }
+
+  /** Sends an archive as if it were a file at `path`, so that clients check it like any other download. */
+  async *archive(
+    path: string,
+    { sizeBytes: size, warnings, pointNote, unsteady, chunks }: Export,
+    call: Call,
+    skipsDigest: boolean,
+    excludeWarnings: string[],
+  ): AsyncGenerator<DownloadMessage> {
+    const sizeBytes = BigInt(size);
+    const marks = { unsteadyPaths: unsteady.first, unsteadyCount: BigInt(unsteady.count) };
+    yield this.headerOf({
+      file: { volume: this.volumeName, path, sizeBytes },
+      sizeBytes,
+      warnings,
+      pointNote,
+      excludeWarnings,
+      ...marks,
+    });
+    const digest = skipsDigest ? undefined : createHash("sha256");
+    const sentBytes = yield* chunksOf(chunks, [0, size], call, digest);
+    yield trailerOf(sentBytes, digest?.digest());
+  }
+}
+
+function within({ offset, limit }: Range, sizeBytes: number): [from: number, to: number] {
+  const from = Math.min(offset, sizeBytes);
+  return [from, limit === 0 ? sizeBytes : Math.min(sizeBytes, from + limit)];
+}
+
+/** Returns how many bytes were sent. */
+async function* chunksOf(
+  source: AsyncIterable<Uint8Array>,
+  [from, to]: readonly [number, number],
+  call: Call | undefined,
+  digest?: Hash,
+): AsyncGenerator<DownloadMessage, number> {
+  // `readsMax` gives each identity its share of downloads.
+  using _drawn = to - from > SHORT_BYTES_MAX ? await awaitMemory(OWN_WORK, "downloads", 1, call?.signal) : undefined;
+  let offset = from;
+  for await (const data of source) {
+    digest?.update(data);
+    yield chunkOf(data, offset);
+    offset += data.length;
+    spend(data.length);
+  }
+  return offset - from;
+}
+
+const chunkOf = (data: Uint8Array, offset: number): DownloadMessage => ({
+  part: { case: "chunk", value: { data, offset: BigInt(offset), crc32c: crc32c(data) } },
+});
+
+/** Only a whole content has a digest. */
+const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): DownloadMessage => ({
+  part: {
+    case: "trailer",
+    value: { sha256: sha256 ?? new Uint8Array(), sizeBytes: BigInt(sentBytes) },
+  },
+});

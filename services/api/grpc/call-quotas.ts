@@ -1,0 +1,65 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+import type { Caller } from "../../access/caller.js";
+import { type LimitOf, QUOTAS, type Quota, type QuotaName } from "../../access/quotas.js";
+import { Shares } from "../../access/shares.js";
+import type { Rights } from "./rights.js";
+
+/** The places that the table gives to RPCs. */
+type RpcQuota = {
+  [Name in QuotaName]: (typeof QUOTAS)[Name] extends { rpcs: object } ? Name : never;
+}[QuotaName];
+export type CallQuotaLimits = LimitOf<RpcQuota | "calls" | "newStreams">;
+
+/** What one call holds until its end. */
+export interface CallHoldings extends Disposable {
+  /** Takes the places of the RPC, if `rights` were asked by now. Until then the call counts as a new stream. */
+  take(rights: Rights): void;
+  readonly isTaken: boolean;
+}
+
+/** Gives each call the scarce places of its RPC. */
+export class CallQuotas {
+  private readonly calls: readonly Shares[];
+  private readonly newStreams: Shares<"newStreams">;
+  private readonly ofRpcs = new Map<string, readonly Shares[]>();
+
+  constructor(limits: CallQuotaLimits) {
+    this.calls = [new Shares("calls", limits)];
+    this.newStreams = new Shares("newStreams", limits);
+    for (const [name, { rpcs }] of Object.entries<Quota>(QUOTAS)) {
+      if (!rpcs) continue;
+      const shares = new Shares(name as RpcQuota, limits);
+      for (const rpc of rpcs) this.ofRpcs.set(rpc, [...(name === "lockCalls" ? [] : this.of(rpc)), shares]);
+    }
+  }
+
+  /** Takes nothing yet. It throws if the caller has used up a share, so that a flood is not even decoded. */
+  enter(caller: Caller, method: DescMethod): CallHoldings {
+    const quotas = this.of(method.name);
+    for (const each of quotas) each.checkShare(caller.identity);
+    const held: Disposable[] = [];
+    const release = (): void => {
+      for (const each of held.splice(0)) each[Symbol.dispose]();
+    };
+    const holdings = {
+      isTaken: false,
+      take: (rights: Rights): void => {
+        if (holdings.isTaken || (held.length > 0 && !rights.wereAsked)) return;
+        release();
+        holdings.isTaken = rights.wereAsked;
+        if (!rights.wereAsked) held.push(this.newStreams.take(caller));
+        else for (const each of quotas) held.push(each.take(rights.permit(caller)));
+      },
+      [Symbol.dispose]: () => {
+        // A message that arrives after the end of its call must take nothing.
+        holdings.isTaken = true;
+        release();
+      },
+    };
+    return holdings;
+  }
+
+  private of(rpc: string): readonly Shares[] {
+    return this.ofRpcs.get(rpc) ?? this.calls;
+  }
+}

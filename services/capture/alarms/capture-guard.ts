@@ -1,0 +1,134 @@
+import { memory } from "../../memory/budget.js";
+import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
+import { isWithin } from "../../model/path.js";
+import { openAlarmsIn } from "../../model/snapshot.js";
+import { sharesSpace } from "../../volume/history-root.js";
+import { isFull, unlessFull } from "../../volume/reserve-use.js";
+import type { CaptureDifference } from "../engine/difference.js";
+import type { CaptureEstimate, CaptureRequest, CaptureSummary, CompleteState } from "../engine/outcome.js";
+import { noSpaceForCapture } from "../engine/space.js";
+import type { ScheduleStore } from "../schedule-store.js";
+import type { CaptureFilter } from "./capture-filter.js";
+import {
+  type AssessmentDependencies,
+  LossAssessment,
+  loadTally,
+  treesOverlap,
+  type Watched,
+} from "./loss-assessment.js";
+import { asNeededBy, provisionalSnapshotsOf } from "./provisional-snapshots.js";
+
+interface GuardedCaptureRequest extends Omit<CaptureRequest, "found" | "hasContents" | "filter"> {
+  /** Called before the first byte is stored. */
+  readonly onEstimate?: ((estimate: CaptureEstimate) => Promise<void>) | undefined;
+}
+
+/** What is left of a judgement while the capture stores. */
+interface AssessmentResult extends Pick<LossAssessment, "filter" | "versions" | "pendingBytes"> {
+  readonly watched: readonly Watched[];
+  readonly estimate: CaptureEstimate;
+}
+
+/**
+ * Runs every capture, and raises the alarm (docs/internals/alarms.md):
+ *
+ *     walk     finds what differs, and opens no file
+ *     judge    finds the losses among that, keeps the state before them, and opens an alarm if they are enough
+ *     store    what the walk has found, as far as that leaves the space for a cure
+ *     settle   lets go of the losses and precautions that count no more
+ */
+export class CaptureGuard {
+  constructor(
+    private readonly dependencies: AssessmentDependencies,
+    private readonly schedules: Pick<ScheduleStore, "all">,
+  ) {}
+
+  /** As `Captures.capture`. */
+  async capture({ onEstimate, ...request }: GuardedCaptureRequest): Promise<CaptureSummary & CompleteState> {
+    const { captures } = this.dependencies;
+    const assessed = await this.judge(request).catch((error: unknown) => {
+      throw isFull(error) ? noSpaceForCapture(error) : error;
+    });
+    using _drawn = memory.draw("judgement", assessed?.filter.size ?? 0);
+    const estimate = assessed?.estimate ?? (onEstimate && (await captures.estimate(request)));
+    if (estimate) await onEstimate?.(estimate);
+    const filter = assessed && (await this.filterOf(request, assessed));
+    const leftOut = new Fingerprints();
+    const onItem = (item: CaptureDifference): void => {
+      if (item.state === "left out") leftOut.set(fingerprintOf(item.path));
+      request.onItem?.(item);
+    };
+    const { found, hasContents } = estimate ?? {};
+    const summary = await captures.capture({ ...request, found, hasContents, filter: filter?.check, onItem });
+    if (assessed)
+      for (const each of assessed.watched) await this.settle(each, request, assessed, leftOut).catch(unlessFull);
+    return summary;
+  }
+
+  /** The first two steps, which work on a full volume. Undefined where alarms are off. */
+  async judge(request: CaptureRequest): Promise<AssessmentResult | undefined> {
+    const { captures, history, limits } = this.dependencies;
+    if (limits.alarmPercent === 0 || !(await history.tryExactTrees(request.signal))) return undefined;
+    const watched = await this.watchedBy(request);
+    using assessment = new LossAssessment(this.dependencies, request, watched);
+    const estimate = await captures.estimate(request, assessment.see);
+    await assessment.run(estimate.found);
+    const { filter, versions, pendingBytes } = assessment;
+    return { watched, estimate, filter, versions, pendingBytes };
+  }
+
+  /** The outermost first: its alarm stands for those in it. */
+  private async watchedBy({ tree, exclude = [] }: CaptureRequest): Promise<Watched[]> {
+    const trees = new Map<string, Watched>([[tree, { path: tree, exclude, intervalMs: 0 }]]);
+    for (const { schedule } of await this.schedules.all())
+      if (schedule && treesOverlap(schedule.request.path, tree)) {
+        const { path, exclude } = schedule.request;
+        trees.set(path, { path, exclude, intervalMs: schedule.intervalMs });
+      }
+    return [...trees.values()].sort((left, right) => left.path.length - right.path.length);
+  }
+
+  /** Tightens the screen if the capture and the cure of the open alarms may not both fit. */
+  private async filterOf(
+    { tree }: CaptureRequest,
+    { filter, estimate, pendingBytes }: AssessmentResult,
+  ): Promise<CaptureFilter> {
+    const { history, alarms, volume } = this.dependencies;
+    const { snapshots = [], holds } = history.manifests.known.manifest;
+    const open = openAlarmsIn(snapshots).filter(({ good }) => treesOverlap(good.path, tree));
+    if (open.length === 0) return filter;
+    let lostBytes = pendingBytes;
+    for (const { incident } of open)
+      lostBytes = Math.max(lostBytes, (await alarms.detailsOf(incident))?.lostBytes ?? 0);
+    const leftBytes = Math.max(0, estimate.freeBytes - (sharesSpace(volume) ? lostBytes : 0));
+    const trees = open.map(({ good }) => good.path);
+    // A restore under way has planned with the free space, and stores the damaged files itself.
+    const copies = holds.some(({ path }) => trees.some((each) => treesOverlap(each, path))) ? 2 : 1;
+    if (copies * estimate.sizeBytes > leftBytes) filter.tighten(trees, leftBytes);
+    return filter;
+  }
+
+  private async settle(
+    watched: Watched,
+    { tree, exclude = [] }: CaptureRequest,
+    { versions }: AssessmentResult,
+    leftOut: Fingerprints,
+  ) {
+    const { history } = this.dependencies;
+    const { path } = watched;
+    const known = () => history.manifests.known.manifest.snapshots ?? [];
+    if (!versions.get(path) && provisionalSnapshotsOf(known(), path).length === 0) return;
+    const tally = await loadTally(this.dependencies, watched);
+    // The end of a capture copies the table of losses.
+    using _drawn = memory.draw("judgement", 2 * tally.size);
+    // Another capture has added losses meanwhile, and settles them itself.
+    if (tally.version !== versions.get(path)) return;
+    const hasSeenAll = exclude.every((each) => watched.exclude.includes(each));
+    const isStored = (fingerprint: number): boolean => hasSeenAll && !leftOut.has(fingerprint);
+    if (isWithin(path, tree) && (await tally.endCapture(isStored))) await tally.save();
+    // A swap syncs, also if it changes nothing.
+    const needed = asNeededBy(known(), path, tally);
+    if (known().some((each, at) => each !== needed[at]))
+      await history.snapshotting.revise((all) => asNeededBy(all, path, tally));
+  }
+}

@@ -1,0 +1,238 @@
+import type { History } from "../../history/history.js";
+import { memory } from "../../memory/budget.js";
+import { batchesOf } from "../../model/each.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import { type FilePath, isWithin } from "../../model/path.js";
+import { leavesNothing } from "../../model/record.js";
+import { type OpenAlarm, openAlarmsIn } from "../../model/snapshot.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
+import { isFull } from "../../volume/reserve-use.js";
+import type { Captures } from "../engine/captures.js";
+import type { CaptureDependencies } from "../engine/dependencies.js";
+import type { Item } from "../engine/item.js";
+import { differenceKeyOf, type LossFiles, REBUILT } from "../engine/loss-files.js";
+import type { CaptureRequest, WalkResult } from "../engine/outcome.js";
+import { isTreeGone } from "../gone.js";
+import { type AssessedTree, accidentOf, EMPTIED_FILES_MIN, STRAY_MAX } from "./accident.js";
+import type { Alarms } from "./alarms.js";
+import { CaptureFilter } from "./capture-filter.js";
+import { type ClassifierDependencies, isSuspect, LossClassifier, type Suspect } from "./loss-classifier.js";
+import type { AlarmLimits } from "./loss-counter.js";
+import { holdsFile, MoveCandidates } from "./move-candidates.js";
+import { DELETION } from "./probe.js";
+import { asNeededBy, takeProvisionalSnapshot } from "./provisional-snapshots.js";
+import { hasLasting, isFew, isReported, totalOf } from "./rounds.js";
+import { LossTally } from "./tally.js";
+
+/** The suspects that share one look at the manifest and the batons. */
+const BATCH = 2048;
+
+export interface AssessmentDependencies extends ClassifierDependencies, Pick<CaptureDependencies, "revisions"> {
+  readonly captures: Pick<Captures, "capture" | "estimate" | "comparison" | "walk">;
+  readonly history: History;
+  readonly files: LossFiles;
+  readonly alarms: Pick<Alarms, "open" | "detailsOf">;
+  readonly limits: AlarmLimits;
+  readonly wallMs: () => number;
+}
+
+/** A tree whose losses a capture may store: its own, and each scheduled one above or below that. */
+export interface Watched {
+  readonly path: FilePath | "";
+  readonly exclude: readonly string[];
+  /** 0 without a schedule. */
+  readonly intervalMs: number;
+}
+
+/** What the walk has seen of a watched tree. */
+interface Seen extends Watched {
+  /** The files of its history. Infinite if the walk covers only a part of the tree. */
+  files: number;
+  isEmpty: boolean;
+  hasSuspects: boolean;
+}
+
+export function loadTally(dependencies: AssessmentDependencies, { path, intervalMs }: Watched): Promise<LossTally> {
+  const { files, history, limits, wallMs } = dependencies;
+  const timing = { nowMs: wallMs(), intervalMs, alarmFilesMin: limits.alarmFilesMin };
+  return LossTally.load(files, path, () => history.snapshots(), timing);
+}
+
+export const treesOverlap = (one: string, other: string): boolean => isWithin(one, other) || isWithin(other, one);
+
+/** Judges what one walk has seen, and opens the alarms. It stores no content. */
+export class LossAssessment implements Disposable {
+  readonly filter = new CaptureFilter();
+  /** The sizes of the lost files whose loss the history does not have yet. */
+  pendingBytes = 0;
+  /** The version in which it has left the tally of each tree. */
+  readonly versions = new Map<string, string>();
+  private readonly moveCandidates = new MoveCandidates();
+  private readonly classifier: LossClassifier;
+  private readonly trees: Seen[];
+  private readonly drawn = memory.draw("judgement", 0);
+
+  /** `watched` has the outermost tree first. */
+  constructor(
+    private readonly dependencies: AssessmentDependencies,
+    private readonly request: CaptureRequest,
+    watched: readonly Watched[],
+  ) {
+    this.classifier = new LossClassifier(dependencies, this.moveCandidates);
+    this.trees = watched.map((each) => {
+      const isWhole = isWithin(each.path, request.tree);
+      return { ...each, files: isWhole ? 0 : Infinity, isEmpty: isWhole, hasSuspects: false };
+    });
+  }
+
+  /** Takes each entry of the walk. */
+  readonly see = (item: Item): void => {
+    const stat = item.walked?.stat;
+    this.moveCandidates.add(item);
+    if (item.verdict === "open") this.filter.add(item.path);
+    for (const tree of this.trees) {
+      if (!isWithin(item.path, tree.path)) continue;
+      tree.files += Number(holdsFile(item.head));
+      tree.hasSuspects ||= isSuspect(item);
+      if (stat && stat.type !== "directory" && stat.sizeBytes > 0) tree.isEmpty = false;
+    }
+    this.drawn.resize(this.moveCandidates.size + this.filter.size);
+  };
+
+  /** Call it after the walk. */
+  async run(found: WalkResult | undefined): Promise<void> {
+    const { dependencies } = this;
+    const open = openAlarmsIn(await dependencies.history.snapshots());
+    const trees: (Seen & AssessedTree)[] = [];
+    for (const tree of this.trees) {
+      const isTakenAway = tree.hasSuspects && (await this.isTakenAway(tree));
+      trees.push({ ...tree, tally: await loadTally(dependencies, tree), isGone: isTakenAway });
+    }
+    if (trees.some(({ hasSuspects }) => hasSuspects)) await this.count(trees, open, found);
+    const alarmed: Watched[] = [];
+    for (const tree of trees) {
+      // An accident elsewhere in an outer tree must not end the count of this one.
+      const isHit = tree.isEmpty || !isFew(totalOf(tree.tally.fresh.counts), tree.tally.timing);
+      if (isHit && (await isCoveredBy(alarmed, tree.path))) {
+        await tree.tally.dismiss();
+        await this.save(tree);
+      } else if (await this.judge(tree, open)) alarmed.push(tree);
+      this.versions.set(tree.path, tree.tally.version);
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.drawn[Symbol.dispose]();
+  }
+
+  /** Adds the new losses to the tallies. */
+  private async count(
+    trees: readonly (Seen & AssessedTree)[],
+    open: readonly OpenAlarm[],
+    found: WalkResult | undefined,
+  ) {
+    const { dependencies, request, classifier } = this;
+    const rebuilt = (await dependencies.files.read(REBUILT))?.table;
+    // The alarm of a tree that this capture does not watch may have told a loss.
+    const others: LossTally[] = [];
+    for (const path of new Set(open.map(({ good }) => good.path)))
+      if (treesOverlap(path, request.tree) && !trees.some((each) => each.path === path))
+        others.push(await loadTally(dependencies, { path, exclude: [], intervalMs: 0 }));
+    for await (const suspects of batchesOf(this.suspects(found), BATCH)) {
+      request.signal?.throwIfAborted();
+      const unknown = new Map<Suspect, typeof trees>();
+      for (const suspect of suspects) {
+        await yieldIfDue();
+        if (rebuilt?.has(differenceKeyOf(suspect.head, suspect.walked?.stat))) continue;
+        const lacking = trees.filter(({ path, tally }) => isWithin(suspect.path, path) && !tally.recognizes(suspect));
+        if (lacking.length > 0 && !others.some((tally) => tally.recognizes(suspect))) unknown.set(suspect, lacking);
+        else this.noteDamage(suspect, classifier.successorOf(suspect));
+      }
+      for (const [suspect, { damage, at }] of await classifier.of([...unknown.keys()])) {
+        await yieldIfDue();
+        if (damage) this.noteDamage(suspect, at);
+        for (const { path, tally, isGone } of unknown.get(suspect) ?? [])
+          if (damage || isGone || (at && !isWithin(at, path))) tally.add(suspect, damage ?? DELETION, at);
+      }
+      this.drawn.resize(
+        trees.reduce((sum, { tally }) => sum + tally.size, this.moveCandidates.size + this.filter.size),
+      );
+    }
+  }
+
+  /** It walks again only if the suspects were too many to remember. */
+  private async *suspects(found: WalkResult | undefined): AsyncGenerator<Suspect> {
+    for await (const items of found ? [found.items] : this.dependencies.captures.walk(this.request))
+      for (const item of items) if (isSuspect(item) && this.filter.has(item.path)) yield item;
+  }
+
+  private noteDamage({ path, head }: Suspect, successor: string | undefined): void {
+    this.pendingBytes += head.sizeBytes;
+    this.filter.add(path, true);
+    if (successor) this.filter.add(successor, true);
+  }
+
+  /** True if the tree has had an accident. */
+  private async judge(tree: Seen & AssessedTree, open: readonly OpenAlarm[]): Promise<boolean> {
+    const { history, archive, alarms, limits, wallMs } = this.dependencies;
+    const { signal, id: captureId = "" } = this.request;
+    const { tally, isGone } = tree;
+    let isSaved = true;
+    if (this.needsProvisionalSnapshot(tree)) {
+      await tally.addRound(await takeProvisionalSnapshot(history, tree, signal));
+      isSaved = await this.save(tree);
+    }
+    // The capture that has made a round may have been killed before its alarm.
+    if (!tally.rounds.some((round) => round.captures === 0 && !isReported(round))) return false;
+    const accident = await accidentOf(archive, tree, limits, signal);
+    if (!accident) return false;
+    const { deleted, rewritten } = accident.losses;
+    const last = open.findLast(({ good }) => good.path === tree.path)?.finding;
+    // Without room for the tally, each capture finds the same losses anew.
+    if (isSaved || last?.deleted !== deleted || last.rewritten !== rewritten)
+      await alarms.open(accident, { ...accident.losses, isGone, captureId, timeMs: wallMs() }, open);
+    return true;
+  }
+
+  /** Whether the new losses may be an accident, or the beginning of one. */
+  private needsProvisionalSnapshot({ tally, files, intervalMs, isGone, isEmpty }: Seen & AssessedTree): boolean {
+    const { alarmFilesMin } = this.dependencies.limits;
+    const { counts } = tally.fresh;
+    const lost = totalOf(counts);
+    if (lost === 0) return false;
+    if (isGone || lost + tally.unreported >= Math.min(alarmFilesMin, isEmpty ? EMPTIED_FILES_MIN : Infinity))
+      return true;
+    // A user may delete a file and run a capture in order to purge that file. A snapshot would block the purge.
+    const isOdd = hasLasting(counts) || lost - counts.edited > (intervalMs > 0 ? 0 : STRAY_MAX);
+    if (files + tally.unreported >= alarmFilesMin) return isOdd || !isFew(lost, tally.timing);
+    // So small a tree has an alarm only when it is emptied.
+    const removedMin = intervalMs > 0 ? 1 : EMPTIED_FILES_MIN;
+    return files >= EMPTIED_FILES_MIN && counts.deleted + counts.emptied >= removedMin;
+  }
+
+  /** False if even the reserve has no room for the tally. The alarm must open all the same. */
+  private async save({ path, tally }: Watched & AssessedTree): Promise<boolean> {
+    try {
+      await tally.save();
+      const isUnused = (id: number): boolean => tally.endMsOf(id) === undefined;
+      if ([...tally.snapshotIds].some(isUnused))
+        await this.dependencies.history.snapshotting.revise((all) => asNeededBy(all, path, tally));
+      return true;
+    } catch (error) {
+      if (isFull(error)) return false;
+      throw error;
+    }
+  }
+
+  /** Whether the tree is gone, and no change through the service has removed it. A single file needs a schedule. */
+  private async isTakenAway({ path, intervalMs }: Watched): Promise<boolean> {
+    if (path === "" || !(await isTreeGone(this.dependencies.volume, path))) return false;
+    const change = (await this.dependencies.revisions.head(path))?.change;
+    return !change || (change.content ? intervalMs > 0 : change.captured !== undefined || !leavesNothing(change));
+  }
+}
+
+async function isCoveredBy(trees: readonly Watched[], path: string): Promise<boolean> {
+  for (const tree of trees) if (isWithin(path, tree.path) && !(await globsOf(tree).excludesAllBelow(path))) return true;
+  return false;
+}

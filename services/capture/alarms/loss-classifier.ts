@@ -1,0 +1,160 @@
+import { hotAmong } from "../../history/coordination/reservation.js";
+import { isClaimed } from "../../history/manifest/tree-claim.js";
+import { sameBytes } from "../../model/content.js";
+import type { Damage } from "../../model/damage.js";
+import { eachOf } from "../../model/each.js";
+import { NO_ATTRIBUTES } from "../../model/file-metadata.js";
+import { fingerprintOf } from "../../model/fingerprints.js";
+import { linkContent } from "../../model/link.js";
+import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { OldNames } from "../../volume/scan/old-names.js";
+import type { Captures } from "../engine/captures.js";
+import type { CaptureDependencies } from "../engine/dependencies.js";
+import { type Item, isProven } from "../engine/item.js";
+import { holdsFile, type MoveCandidates } from "./move-candidates.js";
+import { ContentProbe, DELETION, EDITED, type ProbeDependencies } from "./probe.js";
+
+const PARALLEL = 8;
+/** A file of the service whose change time is this close to its record is as it was published. */
+const PUBLISHED_MS_MAX = 1_000;
+/** Of files whose attributes have changed alike, so many are all probed, then every second one, and so on. */
+const PROBED_MIN = 512;
+const STRIDE_MAX = 32;
+
+/** A file or link of the history that may have another content, or none. */
+export type Suspect = Item & { readonly head: HeadEntry };
+
+/** What has become of the bytes of a suspect. Without `damage` they are still there. */
+export interface Classification {
+  readonly damage?: Damage;
+  /** The path that has the bytes or their ruin, if that is known. */
+  readonly at?: FilePath | undefined;
+}
+
+export type ClassifierDependencies = ProbeDependencies &
+  Pick<CaptureDependencies, "archive"> & { readonly captures: Pick<Captures, "comparison"> };
+
+export function isSuspect(item: Item): item is Suspect {
+  const { verdict, head, walked } = item;
+  if (verdict !== "open" || !head || !holdsFile(head)) return false;
+  const stat = walked?.stat;
+  if (!stat) return !walked;
+  if (isProven(head, stat)) return false;
+  if (head.ctimeNs !== 0n || head.inode !== stat.inode || head.mtimeNs !== stat.mtimeNs) return true;
+  const sinceMs = Number(stat.ctimeNs / 1_000_000n) - head.timeMs;
+  return sinceMs > PUBLISHED_MS_MAX || (stat.type === "file" && stat.sizeBytes !== head.sizeBytes);
+}
+
+/** Finds out which of the suspects of one walk have lost their bytes, and how. */
+export class LossClassifier {
+  /** By the way in which attributes have changed: the last probe. A number is the candidate that has the bytes. */
+  private readonly samples = new Map<string, { count: number; last: Promise<Damage | number> }>();
+  private readonly beganMs = Date.now();
+  /** From before the walk. */
+  private readonly generation: number;
+
+  constructor(
+    private readonly dependencies: ClassifierDependencies,
+    private readonly moveCandidates: MoveCandidates,
+  ) {
+    this.generation = dependencies.archive.generation;
+  }
+
+  /** Leaves out the suspects that the service is changing, or has changed since the walk. */
+  async of(suspects: readonly Suspect[]): Promise<Map<Suspect, Classification>> {
+    const { archive } = this.dependencies;
+    const classifications = new Map<Suspect, Classification>();
+    if (suspects.length === 0) return classifications;
+    // A large transaction has its heads before its live files.
+    const { manifest } = await archive.manifests.current();
+    const unclaimed = suspects.filter(({ path }) => !isClaimed(manifest, path));
+    await eachOf(await this.withoutRestored(unclaimed), PARALLEL, async (each) => {
+      classifications.set(each, await this.classify(each));
+    });
+    const lost = [...classifications].flatMap(([each, { damage }]) => (damage || !each.walked ? each : []));
+    if (lost.length > 0) for (const each of await this.outdated(lost)) classifications.delete(each as Suspect);
+    return classifications;
+  }
+
+  /** The new file that has taken the place of a deleted one, by its name. */
+  successorOf({ head, walked }: Suspect): FilePath | undefined {
+    return walked ? undefined : this.moveCandidates.namesakesOf(head).find(({ isNew }) => isNew)?.path;
+  }
+
+  /** While the head tables are those of the walk, only a path with a baton can have another head. */
+  private async outdated(suspects: readonly Suspect[]): Promise<Item[]> {
+    const { volume, archive, captures } = this.dependencies;
+    const paths = suspects.map(({ path }) => path);
+    const hot = await hotAmong(volume, paths);
+    const isSame = (await archive.refresh()) === this.generation;
+    return await captures.comparison.outdated(isSame ? suspects.filter(({ path }) => hot.has(path)) : suspects);
+  }
+
+  /** Looks again at links, and at missing files whose head may be newer than the listing. */
+  private async withoutRestored(suspects: readonly Suspect[]): Promise<Suspect[]> {
+    const doubtful = suspects.filter(({ head, walked }) =>
+      walked ? head.type === "link" : head.ctimeNs === 0n || head.timeMs >= this.beganMs,
+    );
+    const wanted = doubtful.map(({ path }) => ({ path, bytesMax: -1, digestAt: -1, sizeBytes: 0, hasHistory: true }));
+    const probes = wanted.length > 0 ? await this.dependencies.captures.comparison.scanner.probe(wanted, 0n) : [];
+    const isThere = ({ head, walked }: Suspect, at: number): boolean => {
+      const probed = probes[at];
+      if (probed?.is !== "entry") return false;
+      const { stat, bytes } = probed;
+      if (stat.type === "symlink" && bytes)
+        return sameBytes(linkContent(bytes, stat.owner, NO_ATTRIBUTES).sha256, head.sha256);
+      return !walked && stat.sizeBytes === head.sizeBytes;
+    };
+    const there = new Set(doubtful.filter(isThere));
+    // GlusterFS may still find a file by the name that it had before a rename at another host.
+    const oldNames = new OldNames(this.dependencies.volume);
+    for (const each of there) if (!each.walked && (await oldNames.has(each.path))) there.delete(each);
+    return suspects.filter((each) => !there.has(each));
+  }
+
+  private async classify(suspect: Suspect): Promise<Classification> {
+    const { moveCandidates } = this;
+    const { head, path, walked } = suspect;
+    const stat = walked?.stat;
+    const renamed = moveCandidates.withInodeOf(head);
+    // The files of a renamed directory keep their change times. A file with a new one may be encrypted, too.
+    if (
+      stat?.inode !== head.inode &&
+      moveCandidates.hasIdentityOf(head) &&
+      (!renamed || renamed.ctimeNs === head.ctimeNs)
+    )
+      return { at: renamed?.path };
+    const isInPlace = head.type === "file" && stat?.type === "file";
+    const isGrown = renamed && head.sizeBytes > 0 && renamed.sizeBytes >= head.sizeBytes;
+    const moved = renamed && (isGrown || moveCandidates.hasIdentityOf(head)) ? [renamed] : [];
+    const others = [moved, moveCandidates.copiesOf(head), moveCandidates.namesakesOf(head)];
+    const candidates = [...new Set([...(isInPlace ? [path] : []), ...others.flat().map((each) => each.path)])];
+    if (candidates.length === 0) return { damage: stat && stat.type !== "directory" ? EDITED : DELETION };
+    const change = stat && [Math.sign(stat.sizeBytes - head.sizeBytes), !stat.sizeBytes, stat.mtimeNs === head.mtimeNs];
+    const shape = `${change} ${others.map(({ length }) => length > 0)}`;
+    const found = await this.sampled(shape, path, () => this.probe(suspect, candidates));
+    return typeof found === "number" ? { at: candidates[found] } : { damage: found, at: this.successorOf(suspect) };
+  }
+
+  /** A file that is not probed gets the result of the last probed one of its shape. */
+  private sampled(shape: string, path: string, probe: () => Promise<Damage | number>): Promise<Damage | number> {
+    const { count = 0, last: before } = this.samples.get(shape) ?? {};
+    const stride = Math.min(STRIDE_MAX, 1 + Math.floor(count / PROBED_MIN));
+    const last = before && fingerprintOf(path) % stride > 0 ? before : probe();
+    this.samples.set(shape, { count: count + 1, last });
+    return last;
+  }
+
+  private async probe(suspect: Suspect, candidates: readonly FilePath[]): Promise<Damage | number> {
+    const { head, path, walked } = suspect;
+    const probe = new ContentProbe(this.dependencies, head);
+    // A file that has become unreadable, as by `chmod`, counts as intact while it has its time and size.
+    const seemsSame = walked?.stat?.mtimeNs === head.mtimeNs && walked.stat.sizeBytes === head.sizeBytes;
+    for (const [at, each] of candidates.entries())
+      if ((await probe.isAt(each)) ?? (each === path && seemsSame)) return at;
+    if (candidates[0] === path) return await probe.damageInPlace();
+    const successor = this.successorOf(suspect);
+    return successor ? await probe.damageBy(successor) : DELETION;
+  }
+}

@@ -1,0 +1,93 @@
+import { EVIDENCE_KINDS, type Evidence, type EvidenceKind } from "../../model/damage.js";
+import { ancestorsOf, type FilePath, isBelow, isWithin, parentOf } from "../../model/path.js";
+import { noCounts, totalOf } from "./rounds.js";
+import type { FileLoss } from "./tally.js";
+
+/** "Nearly all" of a directory. */
+const DIRECTORY_PERCENT = 90;
+/** How many directories an alarm names. */
+const DIRECTORIES_MAX = 5;
+
+export interface AlarmLimits {
+  readonly alarmPercent: number;
+  readonly alarmFilesMin: number;
+}
+
+/** Counts the files of one snapshot and their losses since. It holds one directory for each level. */
+export class LossCounter {
+  files = 0;
+  /** Of the lost files, those that nothing has replaced at their path. */
+  deleted = 0;
+  readonly counts = noCounts();
+  /** The losses that the first round after the snapshot has found. */
+  readonly first = noCounts();
+  /** The outermost directories that have lost nearly all files, the largest first. Edits do not count there. */
+  directories: Evidence[] = [];
+  private readonly found = new Map<EvidenceKind, Evidence>();
+  /** The directories above the last file, with the counts from before each. */
+  private readonly open: { path: string; files: number; severe: number }[] = [];
+  private severe = 0;
+
+  constructor(
+    private readonly tree: string,
+    private readonly limits: AlarmLimits,
+  ) {}
+
+  get lost(): number {
+    return totalOf(this.counts);
+  }
+
+  get hasLostShare(): boolean {
+    return this.lost >= Math.max(this.limits.alarmFilesMin, (this.files * this.limits.alarmPercent) / 100);
+  }
+
+  get evidence(): Evidence[] {
+    return [...EVIDENCE_KINDS.flatMap((kind) => this.found.get(kind) ?? []), ...this.directories];
+  }
+
+  /** Takes the files in the byte order of their paths. */
+  add(path: FilePath, loss: FileLoss | undefined, isFirst: boolean): void {
+    this.enter(path);
+    this.files += 1;
+    if (!loss) return;
+    this.counts[loss.kind] += 1;
+    if (isFirst) this.first[loss.kind] += 1;
+    if (loss.kind !== "edited") this.severe += 1;
+    if (loss.kind === "deleted") this.deleted += 1;
+    if (loss.evidence > 0)
+      for (const [bit, kind] of EVIDENCE_KINDS.entries()) if (loss.evidence & (1 << bit)) this.note(kind, path);
+  }
+
+  end(): void {
+    while (this.open.length > 0) this.leave();
+  }
+
+  private note(kind: EvidenceKind, file: FilePath): void {
+    if (kind === "NEW_SUFFIX") this.deleted += 1;
+    const evidence = this.found.get(kind) ?? { kind, files: 0, path: file as string, example: file, suffix: "" };
+    let { path } = evidence;
+    while (!isWithin(file, path)) path = parentOf(path as FilePath);
+    this.found.set(kind, { ...evidence, files: evidence.files + 1, path });
+  }
+
+  private enter(file: FilePath): void {
+    const { open, files, severe } = this;
+    while (open.length > 0 && !isBelow(file, open.at(-1)!.path)) this.leave();
+    const top = open.at(-1)?.path ?? this.tree;
+    if (file.lastIndexOf("/") <= top.length) return;
+    for (const path of ancestorsOf(file).reverse()) if (path.length > top.length) open.push({ path, files, severe });
+  }
+
+  private leave(): void {
+    const { path, ...before } = this.open.pop()!;
+    const { alarmFilesMin, alarmPercent } = this.limits;
+    const lost = this.severe - before.severe;
+    const share = Math.max(DIRECTORY_PERCENT, alarmPercent) / 100;
+    if (lost < Math.max(alarmFilesMin, share * (this.files - before.files))) return;
+    if (this.directories.some((each) => isBelow(each.path, path) && each.files === lost)) return;
+    const others = this.directories.filter((each) => !isBelow(each.path, path));
+    this.directories = [...others, { kind: "DIRECTORY_LOST" as const, files: lost, path, example: "", suffix: "" }]
+      .sort((left, right) => right.files - left.files)
+      .slice(0, DIRECTORIES_MAX);
+  }
+}

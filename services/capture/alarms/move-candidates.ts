@@ -1,0 +1,96 @@
+import { Fingerprints, fingerprintOf } from "../../model/fingerprints.js";
+import { baseNameOf, type FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { Stat } from "../../volume/volume.js";
+import type { Item } from "../engine/item.js";
+
+/** The memory for the paths of arrivals. Beyond it, only a file that has kept its inode is found again. */
+const BYTES_MAX = 16 * 1024 * 1024;
+const CANDIDATE_BYTES = 160;
+/** A name is listed without each of its last suffixes, as in `a.doc.id-7.[a@b.org].locked`. */
+const SUFFIXES_MAX = 5;
+/** Rotated logs share a name. */
+const NAMESAKES_MAX = 3;
+
+/** A live file that is new or changed. */
+export interface MoveCandidate {
+  readonly path: FilePath;
+  readonly sizeBytes: number;
+  readonly ctimeNs: bigint;
+  readonly isNew: boolean;
+}
+
+export const holdsFile = (head: HeadEntry | undefined): boolean => head?.type === "file" || head?.type === "link";
+
+/** What a rename keeps. */
+const identityOf = ({ inode, mtimeNs, sizeBytes, type }: Stat | HeadEntry): number =>
+  fingerprintOf(`${inode} ${mtimeNs} ${type === "file" ? sizeBytes : ""}`);
+
+const copyKeysOf = (path: FilePath, { sizeBytes, mtimeNs }: Stat | HeadEntry): number[] =>
+  [`time ${sizeBytes} ${mtimeNs}`, `copy ${sizeBytes} ${baseNameOf(path)}`].map(fingerprintOf);
+
+function withoutSuffix(path: string): string | undefined {
+  const at = Math.max(path.lastIndexOf("."), path.search(/-\d{8}$/));
+  return at > path.lastIndexOf("/") + 1 ? path.slice(0, at) : undefined;
+}
+
+const sameNameKeysOf = (path: string): number[] => {
+  const first = fingerprintOf(`name ${path}`);
+  return Array.from({ length: NAMESAKES_MAX }, (_, at) => first - at);
+};
+
+/** Knows from a walk where the bytes of a file may have gone. It only proposes: `ContentProbe` compares the contents. */
+export class MoveCandidates {
+  private readonly identities = new Fingerprints();
+  private readonly indexes = new Fingerprints();
+  private readonly all: MoveCandidate[] = [];
+  private sizeBytes = 0;
+
+  /** In entries of a table, for the budget of memory. */
+  get size(): number {
+    return this.identities.size + 2 * this.indexes.size;
+  }
+
+  add({ path, walked, verdict, head }: Item): void {
+    const stat = walked?.stat;
+    if (!stat || stat.type === "directory") return;
+    // Unchanged files, too: a capture that was killed may have stored only the new name.
+    this.identities.set(identityOf(stat));
+    if (verdict !== "open" || stat.type !== "file" || this.sizeBytes > BYTES_MAX) return;
+    const index = this.all.length;
+    this.all.push({ path, sizeBytes: stat.sizeBytes, ctimeNs: stat.ctimeNs, isNew: !holdsFile(head) });
+    this.sizeBytes += CANDIDATE_BYTES + 2 * path.length;
+    for (const key of [fingerprintOf(`inode ${stat.inode}`), ...copyKeysOf(path, stat)]) this.indexes.set(key, index);
+    let name = withoutSuffix(path);
+    for (let count = 0; name && count < SUFFIXES_MAX; count++, name = withoutSuffix(name)) {
+      const key = sameNameKeysOf(name).find((each) => !this.indexes.has(each));
+      if (key) this.indexes.set(key, index);
+    }
+  }
+
+  /** Whether some live file has the inode, size and modification time of `head`. */
+  hasIdentityOf(head: HeadEntry): boolean {
+    return this.identities.size > 0 && this.identities.has(identityOf(head));
+  }
+
+  withInodeOf(head: HeadEntry): MoveCandidate | undefined {
+    return this.find(head, () => [fingerprintOf(`inode ${head.inode}`)])[0];
+  }
+
+  /** The files with the size of `head`, and with its time or its base name. */
+  copiesOf(head: HeadEntry): MoveCandidate[] {
+    return this.find(head, () => (head.sizeBytes > 0 ? copyKeysOf(head.path, head) : []));
+  }
+
+  /** The files whose path is that of `head` with a further suffix, then those with another suffix. */
+  namesakesOf(head: HeadEntry): MoveCandidate[] {
+    return this.find(head, () => [head.path, withoutSuffix(head.path) ?? []].flat().flatMap(sameNameKeysOf));
+  }
+
+  private find({ path, type }: HeadEntry, keys: () => number[]): MoveCandidate[] {
+    if (this.all.length === 0 || type !== "file") return [];
+    return keys()
+      .flatMap((key) => this.all[this.indexes.get(key) ?? this.all.length] ?? [])
+      .filter((each) => each.path !== path);
+  }
+}

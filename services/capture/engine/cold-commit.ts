@@ -1,0 +1,251 @@
+import type { Maintenance } from "../../history/compaction/maintenance.js";
+import { isClosed } from "../../history/coordination/members.js";
+import { hotAmong, Reservation } from "../../history/coordination/reservation.js";
+import { PendingDelta } from "../../history/deltas/pending-delta.js";
+import type { ListedPack, Manifest } from "../../history/manifest/manifest.js";
+import { numberOf } from "../../history/manifest/manifests.js";
+import { isPackDamage } from "../../history/packs/failures.js";
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { Throttle } from "../../history/packs/throttle.js";
+import { Layouts } from "../../history/store/layouts.js";
+import { headAfter, headsOf } from "../../history/writers/new-heads.js";
+import { idOf, NewPack, OvertakenError, successorOf } from "../../history/writers/new-pack.js";
+import { commitPacks, discard, newTable, rowsOf } from "../../history/writers/new-table.js";
+import { Tentative } from "../../history/writers/tentative.js";
+import { isIncarnationId, partsOf } from "../../model/operation.js";
+import type { OperationRecord } from "../../model/record.js";
+import { waitForReplica } from "../../scheduler/waits.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { ScannedEntry } from "../../volume/scan/scanner.js";
+import { type CaptureBatch, type CapturedDelta, type ColdItem, PATHS_MAX } from "./batch.js";
+import { capturedChangeOf, captureRecordOf, provingCtimeNs } from "./changes.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import type { Item } from "./item.js";
+import type { CaptureRequest } from "./outcome.js";
+import type { WatchNotifier } from "./watch-notifier.js";
+
+/** The paths of one operation, whose receipt names them all. A transaction has no more. */
+const OPERATION_PATHS_MAX = 1000;
+/** When an offer of so few paths fails, they go through the journal, where writers wait their turn. */
+const SHARE_MIN = 32;
+/** Files that borrow would be stored whole there, so they get so many more attempts. */
+const DELTA_ATTEMPTS_MAX = 3;
+/** A batch lets a pack of another replica go first for as long as earlier batches have taken, within these bounds. */
+const RIVAL_MS = { min: 500, max: 60_000 };
+
+/** What one swap has done. */
+interface Swapped {
+  readonly records: readonly OperationRecord[];
+  readonly recorded: readonly Item[];
+  /** The paths that were hot, or had another head by then. */
+  readonly outdated: readonly Item[];
+}
+
+/** Makes the revisions of cold paths count, under an offer and without their batons (docs/internals/capture.md). */
+export class ColdCommit {
+  /** The paths of one attempt. A smaller one takes less time, and meets fewer writers. */
+  private share = PATHS_MAX;
+  private readonly throttle: Throttle;
+  private waitedFor = "";
+  private firstBatchMs: number | undefined;
+
+  constructor(
+    private readonly dependencies: CaptureDependencies,
+    private readonly request: CaptureRequest,
+    private readonly notifier: WatchNotifier,
+  ) {
+    this.throttle = new Throttle(0, request.signal);
+  }
+
+  /** Returns the items that need a revision and have got none. */
+  async commit(
+    batch: CaptureBatch,
+    onRecorded: (item: Item) => void,
+    onRecord: (record: OperationRecord) => void,
+  ): Promise<Item[]> {
+    const { history } = this.dependencies;
+    const rest: Item[] = [];
+    for (let at = 0, attempts = 0; at < batch.coldItems.length; ) {
+      const some = batch.coldItems.slice(at, at + this.share);
+      await this.yieldToRivals();
+      try {
+        const { records, recorded, outdated } = await this.notifier.around(() =>
+          history.maintain("batch of a capture", this.request.signal, (run) => this.attempt(run, batch, some)),
+        );
+        for (const record of records) this.request.onRecord?.(record);
+        records.forEach(onRecord);
+        recorded.forEach(onRecorded);
+        rest.push(...outdated);
+        this.share = Math.min(PATHS_MAX, 2 * this.share);
+      } catch (error) {
+        if (!(error instanceof OvertakenError)) throw error;
+        this.share = Math.max(SHARE_MIN, Math.ceil(some.length / 2));
+        if (some.length > SHARE_MIN) continue;
+        if (some.some(({ asDelta }) => asDelta) && attempts++ < DELTA_ATTEMPTS_MAX) continue;
+        rest.push(...some.map(({ item }) => item));
+      }
+      at += some.length;
+      attempts = 0;
+    }
+    return rest.filter(({ verdict }) => verdict === "differs");
+  }
+
+  /**
+   * Batches follow each other closely, so each of them would overtake a compaction that takes longer. It waits for one
+   * pack only, since the packs of a busy rival follow each other closely, too. A short capture starves no rival, so it
+   * waits little: the file may be one that a failed swap has left.
+   */
+  private async yieldToRivals(): Promise<void> {
+    const { volume, archive, incarnation } = this.dependencies;
+    const generation = await archive.refresh();
+    const probe = async (): Promise<string | undefined> => {
+      if ((await archive.refresh()) !== generation) return undefined;
+      for (const name of (await volume.list(volume.control(PACKS_DIRECTORY))) ?? []) {
+        const [, writer = ""] = name.split(".");
+        const isRival = numberOf(name) === generation && name !== this.waitedFor && writer !== incarnation.id;
+        if (isRival && isIncarnationId(writer) && !(await isClosed(volume, writer))) return name;
+      }
+      return undefined;
+    };
+    this.firstBatchMs ??= performance.now();
+    const msMax = Math.min(RIVAL_MS.max, Math.max(RIVAL_MS.min, performance.now() - this.firstBatchMs));
+    const retryLimits = { msMax, signal: this.request.signal };
+    this.waitedFor =
+      (await waitForReplica("pack", retryLimits, probe, (name) => name?.split(".")[1])) ?? this.waitedFor;
+  }
+
+  /** Throws OvertakenError. */
+  private async attempt(run: Maintenance, batch: CaptureBatch, all: readonly ColdItem[]): Promise<Swapped> {
+    const { dependencies, throttle } = this;
+    const { volume, archive } = dependencies;
+    // The merge comes first: nothing may fail between the swap and its report.
+    await run.maintainTables();
+    const paths = all.map(({ item }) => item.path);
+    const hot = await hotAmong(volume, paths);
+    const { manifest } = await archive.manifests.durable();
+    const heads = await run.under(manifest, headsOf(archive.tables, manifest, paths, throttle));
+    const pendingDeltas = await run.under(manifest, this.pendingDeltasOf(manifest, all));
+    // A path without a head may have had a file of the service when it was read, and have been purged since.
+    const isCurrent = ({ item: { path, head }, asDelta }: ColdItem): boolean =>
+      (!asDelta || pendingDeltas.has(asDelta)) &&
+      !hot.has(path) &&
+      heads.get(path)?.operation === head?.operation &&
+      (!!head || manifest.erasures === batch.erasures);
+    const { current = [], outdated = [] } = Object.groupBy(all, (each) => (isCurrent(each) ? "current" : "outdated"));
+    const differing = current.filter(({ item }) => item.verdict === "differs");
+    const records = await this.recordsOf(differing, manifest);
+    const entries = current.flatMap(({ item }) =>
+      item.verdict === "touched" ? touched(heads.get(item.path)!, item) : [],
+    );
+    for (const record of records)
+      for (const change of record.changes)
+        entries.push(headAfter(manifest, heads.get(change.path), [{ record: { ...record, changes: [change] } }]));
+    if (entries.length > 0)
+      await run.under(manifest, this.swap(run, manifest, batch, { differing, records, entries, pendingDeltas }));
+    return { records, recorded: differing.map(({ item }) => item), outdated: outdated.map(({ item }) => item) };
+  }
+
+  /** The loans whose lenders `manifest` has. They stay, since the swap counts only in the same generation (H15). */
+  private async pendingDeltasOf(
+    manifest: Manifest,
+    all: readonly ColdItem[],
+  ): Promise<Map<CapturedDelta, PendingDelta>> {
+    const layouts = new Layouts(this.dependencies.archive.packs, manifest);
+    const pendingDeltas = new Map<CapturedDelta, PendingDelta>();
+    for (const asDelta of all.flatMap((each) => each.asDelta ?? [])) {
+      const pendingDelta = await PendingDelta.of(layouts, asDelta.delta).catch((error: unknown) => {
+        if (!isPackDamage(error)) throw error;
+      });
+      if (pendingDelta?.isWhole) pendingDeltas.set(asDelta, pendingDelta);
+      // A pack that was replaced a moment ago looks like a missing one.
+      else if ((await this.dependencies.archive.refresh()) !== manifest.generation) throw new OvertakenError();
+      await this.throttle.spend(0);
+    }
+    return pendingDeltas;
+  }
+
+  private async recordsOf(differing: readonly ColdItem[], { epochFloor = 0 }: Manifest): Promise<OperationRecord[]> {
+    const { incarnation, clock } = this.dependencies;
+    const nowMs = await clock.nowMs();
+    const records: OperationRecord[] = [];
+    for (let at = 0; at < differing.length; at += OPERATION_PATHS_MAX) {
+      const some = differing.slice(at, at + OPERATION_PATHS_MAX);
+      const changes = some.map(({ item, content }) => capturedChangeOf(item, epochFloor, content));
+      const items = some.map(({ item }) => item);
+      records.push(captureRecordOf(incarnation.nextOperation(), this.request, nowMs, items, changes));
+      await this.throttle.spend(0);
+    }
+    return records;
+  }
+
+  /**
+   * The offer comes last, so that writers seldom meet it. If the paths are cold under it and the generation is the same,
+   * their heads are those that the records build on.
+   */
+  private async swap(run: Maintenance, manifest: Manifest, batch: CaptureBatch, plan: Plan): Promise<void> {
+    const { dependencies, throttle } = this;
+    const { generation } = manifest;
+    const paths = plan.differing.map(({ item }) => item.path);
+    await using tentative = paths.length > 0 ? await Tentative.begin(dependencies) : undefined;
+    const packs = tentative ? [await this.write(run, manifest, tentative, batch, plan)] : [];
+    const files: { name: string }[] = [...packs];
+    let isHandedOver = false;
+    try {
+      const table = await newTable(dependencies, generation, rowsOf(plan.entries), throttle);
+      files.push(table);
+      await using reservation = paths.length > 0 ? await Reservation.make(dependencies, paths) : undefined;
+      if (reservation && (await reservation.coldPaths()).length < paths.length) throw new OvertakenError();
+      isHandedOver = true;
+      await commitPacks(dependencies, files, (now) => {
+        const next = successorOf(reservation?.close(now) ?? now, generation);
+        // Retention has judged the new entries by the policies of `manifest`.
+        if (JSON.stringify(now.policies) !== JSON.stringify(manifest.policies)) throw new OvertakenError();
+        return { ...next, packs: [...next.packs, ...packs], heads: next.heads && [...next.heads, table] };
+      });
+      tentative?.counts();
+    } catch (error) {
+      if (!isHandedOver) await discard(dependencies, files).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  private async write(run: Maintenance, manifest: Manifest, { operation }: Tentative, batch: CaptureBatch, plan: Plan) {
+    const { differing, records, pendingDeltas } = plan;
+    await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, run.nowMs, operation);
+    const bodies = await batch.blocks.writeInto(pack, new Set(differing.flatMap(({ held }) => held ?? [])));
+    const generation = manifest.generation + 1;
+    let at = 0;
+    for (const record of records) {
+      for (const change of record.changes) {
+        const { held, asDelta } = differing[at++]!;
+        const kept = [{ record: { ...record, changes: [change] }, generation }];
+        await pack.addPath(change.path, kept, [], async (content, of, which) => {
+          if (!asDelta) return bodies.get(held!)!;
+          const own = () => asDelta.own?.read() ?? [];
+          const added = await pendingDeltas.get(asDelta)!.addTo(pack, idOf(of.record, which), content, own);
+          if (added instanceof Error) throw added;
+          return added;
+        });
+      }
+      const { incarnation, sequence } = partsOf(record.operation);
+      // No journal has the record, so it has no place in one.
+      pack.addReceipt({ record, sequence: 0 });
+      pack.addSpan(incarnation, { first: sequence, last: sequence, record: 0 });
+    }
+    return (await pack.finish()) satisfies ListedPack;
+  }
+}
+
+interface Plan {
+  readonly differing: readonly ColdItem[];
+  readonly records: readonly OperationRecord[];
+  readonly pendingDeltas: ReadonlyMap<CapturedDelta, PendingDelta>;
+  /** For the head tables. */
+  readonly entries: readonly HeadEntry[];
+}
+
+/** The same head, with the attributes by which the next capture knows the entry without reading it. */
+function touched(head: HeadEntry, item: Item): HeadEntry {
+  const { inode, mtimeNs } = (item.probed as ScannedEntry).stat;
+  return { ...head, inode, mtimeNs, ctimeNs: provingCtimeNs(item), mayLackXattrs: undefined };
+}

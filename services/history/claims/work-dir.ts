@@ -1,0 +1,120 @@
+/** The files of a large transaction below `trees/<operation>/`, and the plan by which any replica can publish it. */
+
+import type { DirectoryRights } from "../../model/acl.js";
+import { checkedText, withChecksum } from "../../model/checksummed.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
+import type { Removal } from "../../volume/fill/job.js";
+import { readWhole } from "../../volume/stale-names.js";
+import type { Stat, Volume } from "../../volume/volume.js";
+import type { Pages } from "../manifest/tree-claim.js";
+
+export const TREES = "trees";
+export const workDirOf = (operation: OperationId): string => `${TREES}/${operation}`;
+
+/**
+ * Each is made before the commit and removed before the claim ends. A rename needs one of them, so a publisher that wakes
+ * late changes nothing (I3). `put` has the staged entries, `clear` and `gone` take what is deleted, and `aside` what
+ * other programs have left in the way.
+ */
+export const DIRECTORIES = ["clear", "put", "gone", "aside"] as const;
+
+/**
+ * What the transaction found at a path: nothing, a directory, or a file or link by its size and modification time. A file
+ * that moves by a hard link also has its inode, since the new name has whatever another program writes into it.
+ * "free" is nothing, too, at a path where the transaction must replace nothing.
+ */
+export type ObservedEntry = "" | "free" | "directory" | `${number} ${bigint}` | `${number} ${bigint} ${bigint}`;
+
+export function seenOf(stat: Stat | undefined, isLinked = false): ObservedEntry {
+  if (!stat || stat.type === "directory") return stat ? "directory" : "";
+  return isLinked ? `${stat.sizeBytes} ${stat.mtimeNs} ${stat.inode}` : `${stat.sizeBytes} ${stat.mtimeNs}`;
+}
+
+export const isAsSeen = (stat: Stat, seen: ObservedEntry): boolean =>
+  `${seen} `.startsWith(`${seenOf(stat)} `) || seen.split(" ")[2] === String(stat.inode);
+
+/** What `isAsSeen` compares an entry with. */
+export function wasOf(seen: ObservedEntry): Removal["was"] {
+  if (seen === "directory") return seen;
+  const [size, time = "", inode] = seen.split(" ");
+  return { sizeBytes: Number(size), mtimeNs: BigInt(time), ...(inode && { inode: BigInt(inode) }) };
+}
+
+/**
+ * Where an entry goes that moves and has no second name, and what it replaces there: its copy, or nothing for a special
+ * file. Version 0.3.0 unlinks it instead.
+ */
+export type MoveTarget = readonly [path: FilePath, copy: ObservedEntry];
+
+/** `name` is the entry's number in the directory of its phase. */
+export type Rename = readonly [path: FilePath, name: number, seen: ObservedEntry, arrival?: MoveTarget];
+export type RightsStep = readonly [path: FilePath, mode: number, rights: DirectoryRights];
+
+export interface PlanSteps {
+  /** Deletions that make way for an entry of another type. A directory comes after all that is in it. */
+  readonly clear: Rename;
+  readonly put: Rename;
+  /** All other deletions, in the same order. */
+  readonly gone: Rename;
+  /** A directory comes after those in it. */
+  readonly rights: RightsStep;
+}
+export type PlanPhase = keyof PlanSteps;
+
+/** A page is in memory while it is written or carried out. */
+const STEPS_MAX = 2_000;
+
+const pageName = (operation: OperationId, phase: PlanPhase, page: number): string =>
+  `${workDirOf(operation)}/${phase}.${page}`;
+
+export class PlanWriter {
+  readonly pages: Pages = { clear: 0, put: 0, gone: 0, rights: 0 };
+  private readonly open: { [Each in PlanPhase]: PlanSteps[Each][] } = { clear: [], put: [], gone: [], rights: [] };
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly operation: OperationId,
+  ) {}
+
+  async add<Each extends PlanPhase>(phase: Each, step: PlanSteps[Each]): Promise<void> {
+    if (this.open[phase].push(step) === STEPS_MAX) await this.write(phase);
+  }
+
+  async end(): Promise<Pages> {
+    for (const phase of Object.keys(this.open) as PlanPhase[]) if (this.open[phase].length > 0) await this.write(phase);
+    return this.pages;
+  }
+
+  private async write(phase: PlanPhase): Promise<void> {
+    const steps: readonly PlanSteps[PlanPhase][] = this.open[phase].splice(0);
+    const json = JSON.stringify(phase === "rights" ? (steps as RightsStep[]).map(storedRights) : steps);
+    const name = this.volume.control(pageName(this.operation, phase, this.pages[phase]++));
+    // On a local volume, one flush of the file system comes before the commit.
+    await this.volume.createWith(name, withChecksum(json), this.volume.kind === "network");
+  }
+}
+
+const storedRights = ([path, mode, rights]: RightsStep) => [path, mode, rightsToText(rights)] as const;
+const rightsOf = ([path, mode, text]: ReturnType<typeof storedRights>): RightsStep => [
+  path,
+  mode,
+  rightsFromText(text),
+];
+
+/** A page of the plan is missing or damaged. It is missing, too, once another replica has ended the claim. */
+export class PlanLostError extends Error {}
+
+export async function readPlanPage<Each extends PlanPhase>(
+  volume: Volume,
+  operation: OperationId,
+  phase: Each,
+  page: number,
+): Promise<PlanSteps[Each][]> {
+  const name = pageName(operation, phase, page);
+  const bytes = await readWhole(volume, volume.control(name));
+  const json = bytes && checkedText(bytes);
+  if (!json) throw new PlanLostError(`.safefile/${name} is missing or damaged`);
+  return phase === "rights" ? JSON.parse(json).map(rightsOf) : JSON.parse(json);
+}

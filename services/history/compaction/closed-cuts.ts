@@ -1,0 +1,93 @@
+import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+
+/** The committed records that a batch has read from one journal, in their order. */
+export interface JournalSlice {
+  readonly incarnation: IncarnationId;
+  readonly records: readonly OperationRecord[];
+}
+
+export interface JournalReads {
+  readonly slices: readonly JournalSlice[];
+  /** How far each journal has been read, by this batch or before. */
+  readonly ends: Readonly<Record<string, { readonly at: Mark; readonly isOver: boolean }>>;
+  /** The journals of which this run will read more. */
+  readonly continuing: ReadonlySet<IncarnationId>;
+  /** The packed heads of the records' paths, as far as they are known. */
+  readonly heads: ReadonlyMap<FilePath, HeadEntry>;
+}
+
+/**
+ * Finds closed cuts: a record is packed only with or after the bases of all its changes (H12).
+ *
+ * A base is in its journal before a record that builds on it is in any. So of the records at the fronts of the journals,
+ * the oldest never waits for another, and a batch that has some of each journal always gets on. Only a base behind a
+ * checkpoint, or behind an undecided record, holds it up until a later run. A base that is in no journal any more is
+ * packed or lost, and holds up nothing.
+ */
+export class ClosedCuts {
+  /** By journal: the sequences of the ids of its unpacked operations, once a base was looked for there. */
+  private readonly tails = new Map<IncarnationId, Set<number> | "unreadable">();
+
+  constructor(private readonly journals: Journals) {}
+
+  /** How many records of each strand can be packed. */
+  async lengthsOf(reading: JournalReads): Promise<number[]> {
+    const { slices, heads, continuing } = reading;
+    const waiting = new Set(slices.flatMap(({ records }) => records.map(({ operation }) => operation)));
+    const all = new Set(waiting);
+    const lengths = slices.map(() => 0);
+    const isOpen = ({ path, baseOperation, baseRevision }: PathChange): boolean =>
+      waiting.has(baseOperation) ||
+      (!all.has(baseOperation) && isOperationId(baseOperation) && (heads.get(path)?.revision ?? 0) < baseRevision);
+    /** Without `isStuck`, a journal that this run reads on is not searched: the base most likely comes next. */
+    const mustWait = async ({ baseOperation }: PathChange, isStuck: boolean): Promise<boolean> => {
+      if (waiting.has(baseOperation)) return true;
+      const { incarnation } = partsOf(baseOperation);
+      if (!isStuck && continuing.has(incarnation) && !this.tails.has(incarnation)) return true;
+      return await this.isUnpacked(baseOperation, reading);
+    };
+    const advance = async (isStuck: boolean): Promise<boolean> => {
+      const before = waiting.size;
+      for (const [at, { records }] of slices.entries())
+        strand: for (let record = records[lengths[at]!]; record; record = records[++lengths[at]!]) {
+          for (const change of record.changes) if (isOpen(change) && (await mustWait(change, isStuck))) break strand;
+          waiting.delete(record.operation);
+        }
+      return waiting.size < before;
+    };
+    while ((await advance(false)) || (waiting.size === all.size && (await advance(true))));
+    return lengths;
+  }
+
+  /** Reads the journal itself: a cache may still have a record that the volume has lost. */
+  private async isUnpacked(operation: OperationId, reading: JournalReads): Promise<boolean> {
+    const { incarnation, sequence } = partsOf(operation);
+    const tail = this.tails.get(incarnation) ?? (await this.tailOf(incarnation, reading));
+    this.tails.set(incarnation, tail);
+    return tail === "unreadable" || tail.has(sequence);
+  }
+
+  private async tailOf(
+    incarnation: IncarnationId,
+    { slices, ends }: JournalReads,
+  ): Promise<Set<number> | "unreadable"> {
+    const read = slices.find((slice) => slice.incarnation === incarnation)?.records ?? [];
+    const tail = new Set(read.map(({ operation }) => partsOf(operation).sequence));
+    const { at = JOURNAL_START, isOver = false } = ends[incarnation] ?? {};
+    if (isOver) return tail;
+    try {
+      for await (const scanned of this.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] }))
+        if (scanned.type === "operation") tail.add(partsOf(scanned.record.operation).sequence);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      return "unreadable";
+    }
+    return tail;
+  }
+}

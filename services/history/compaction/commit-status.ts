@@ -1,0 +1,163 @@
+import { eachOf } from "../../model/each.js";
+import { isRedo, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { Serial } from "../../model/serial.js";
+import { type Baton, isFinished } from "../../storage/protocol/batons.js";
+import { type Head, ignoreDamage } from "../../storage/protocol/heads.js";
+import type { HistoryDependencies } from "../dependencies.js";
+
+/** Paths that are walked at once. The volume's thread gets their calls in one message. */
+const PARALLEL = 32;
+/**
+ * Each read waits for a turn of the event loop. Record by record, a walk would fall behind the writers of a busy path.
+ * So after a few reads, it takes the neighbours of each record along.
+ */
+const SINGLE_READS_MAX = 4;
+const NEIGHBOURS_MAX = 64;
+
+/** Records that need not be read again. */
+export type KnownRecords = ReadonlyMap<OperationId, OperationRecord>;
+
+type Link = Pick<PathChange, "path" | "baseOperation" | "baseRevision">;
+
+/** A walk from the baton of a path back along its history. */
+interface Walk {
+  readonly baton: Baton;
+  readonly committed: Set<OperationId>;
+  /** The oldest change met so far; undefined at the start of the history. */
+  at: Link | undefined;
+  reads: number;
+}
+
+/**
+ * Decides which records have committed: those to which the baton of their path leads. An abort would not do as proof,
+ * since it may lie in any journal. Each path is walked once, so use this only for records that were resolved before
+ * its first call.
+ */
+export class CommitStatus {
+  private readonly walks = new Map<FilePath, Promise<Walk | undefined>>();
+  /** For paths that are walked: the changes that were read as neighbours, until the walk passes them. */
+  private readonly ahead = new Map<FilePath, Map<OperationId, Link & { readonly revision: number }>>();
+  private readonly readingAhead = new Serial();
+
+  constructor(
+    private readonly dependencies: Pick<HistoryDependencies, "batons" | "heads" | "journals">,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** Walks the paths of these records side by side, so that `hasCommitted` has little to wait for. That reports damage. */
+  async prepare(known: KnownRecords): Promise<void> {
+    const oldest = new Map<FilePath, { readonly operation: OperationId; readonly change: PathChange }>();
+    for (const { operation, changes } of known.values())
+      for (const change of changes)
+        if (change.revision < (oldest.get(change.path)?.change.revision ?? Number.POSITIVE_INFINITY))
+          oldest.set(change.path, { operation, change });
+    await eachOf(oldest.keys(), PARALLEL, (path) => this.walkOf(path));
+    await eachOf(oldest.values(), PARALLEL, ({ operation, change }) =>
+      this.leadsTo(operation, change, known).catch(ignoreDamage),
+    );
+  }
+
+  /**
+   * Undefined while a baton does not prove it either way. Calls must not overlap.
+   * A lost record of the path does not end the walk: its stand-in leads on.
+   */
+  async hasCommitted(record: OperationRecord, known: KnownRecords) {
+    const outcomes = new Set<boolean | undefined>();
+    for (const change of record.changes) outcomes.add(await this.leadsTo(record.operation, change, known));
+    return outcomes.size === 1 ? [...outcomes][0] : undefined;
+  }
+
+  /** Frees the walks that end with a record which is packed now, so that a long run does not hold every path. */
+  async forget({ operation, changes }: OperationRecord): Promise<void> {
+    for (const { path } of changes) {
+      if ((await this.walks.get(path))?.baton.last !== operation) continue;
+      this.walks.delete(path);
+      this.ahead.delete(path);
+    }
+  }
+
+  private async leadsTo(operation: OperationId, change: PathChange, known: KnownRecords) {
+    const { path, epoch, revision } = change;
+    let walk = await this.walkOf(path);
+    // A path with a record that is not packed has a baton, unless that was lost.
+    if (walk?.baton.isCold) {
+      this.walks.set(path, this.begin(path, operation));
+      walk = await this.walkOf(path);
+    }
+    if (!walk) return undefined;
+    if (!walk.baton.isCold && walk.baton.epoch < (isFinished(walk.baton) ? epoch : epoch + 1)) return undefined;
+    while (walk.at && walk.at.baseRevision >= revision && !walk.committed.has(operation)) {
+      this.signal?.throwIfAborted();
+      await this.step(walk, walk.at, known);
+    }
+    if (walk.committed.has(operation)) return true;
+    const { baton } = walk;
+    if (isFinished(baton) || !isRedo(baton.owner)) return false;
+    // An unfinished repair may name the last operation from before a power cut, which refutes only what came before it.
+    const last = await this.dependencies.heads.lastOf(path, baton.last);
+    return last && last.change.epoch > epoch ? false : undefined;
+  }
+
+  private async step(walk: Walk, at: Link, known: KnownRecords): Promise<void> {
+    const { path, baseOperation } = at;
+    const record = known.get(baseOperation);
+    let base: Link | undefined = (record && changeOf(record, path)) ?? this.takeAhead(at);
+    if (!base && walk.reads >= SINGLE_READS_MAX) {
+      // The neighbours that another walk is reading may have it.
+      await this.readingAhead.idle;
+      base = this.takeAhead(at);
+    }
+    if (base) walk.committed.add(baseOperation);
+    else {
+      const before = await this.read(at);
+      if (before) walk.committed.add(before.record.operation);
+      if (before && ++walk.reads >= SINGLE_READS_MAX) await this.readAhead(before.record.operation);
+      base = before?.change;
+    }
+    walk.at = base && { path, baseOperation: base.baseOperation, baseRevision: base.baseRevision };
+  }
+
+  private read(at: Link): Promise<Head | undefined> {
+    const { heads } = this.dependencies;
+    return Number.isFinite(at.baseRevision) ? heads.before(at) : heads.lastOf(at.path, at.baseOperation);
+  }
+
+  private takeAhead({ path, baseOperation, baseRevision }: Link): Link | undefined {
+    const found = this.ahead.get(path)?.get(baseOperation);
+    this.ahead.get(path)?.delete(baseOperation);
+    // With another number, `Heads.before` has to decide.
+    return found?.revision === baseRevision || !Number.isFinite(baseRevision) ? found : undefined;
+  }
+
+  /** One read at a time, since records may be large. Never rejects. */
+  private readAhead(from: OperationId): Promise<unknown> {
+    return this.readingAhead.run(async () => {
+      for (const { operation, changes } of await this.dependencies.journals.findBefore(from, NEIGHBOURS_MAX))
+        for (const { path, revision, baseOperation, baseRevision } of changes) {
+          if (!this.walks.has(path)) continue;
+          const links = this.ahead.get(path) ?? new Map();
+          this.ahead.set(path, links.set(operation, { path, revision, baseOperation, baseRevision }));
+        }
+    });
+  }
+
+  /** Looks at the baton of `path`, once. Calls may overlap. */
+  private walkOf(path: FilePath): Promise<Walk | undefined> {
+    const walk = this.walks.get(path) ?? this.begin(path);
+    this.walks.set(path, walk);
+    return walk;
+  }
+
+  private async begin(path: FilePath, recorded?: OperationId): Promise<Walk | undefined> {
+    this.signal?.throwIfAborted();
+    const { batons } = this.dependencies;
+    const { layout } = batons;
+    const baton = (await batons.probe(path, () => recorded)) ?? layout.absent(pathHash(path));
+    // The upgrade would drop the baton of an unfinished repair once its records are packed.
+    if (!baton || (!layout.isLasting && isRedo(baton.owner) && !isFinished(baton))) return undefined;
+    const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
+    return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };
+  }
+}

@@ -1,0 +1,144 @@
+import type { IncarnationId } from "../../model/operation.js";
+import { FrameType } from "../../storage/journal/frame.js";
+import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
+import { readFrameAt } from "../../storage/journal/reader.js";
+import type { Scanned } from "../../storage/journal/scans.js";
+import { ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
+import { unless } from "../../volume/volume.js";
+import { bytesToPack } from "../deltas/new-deltas.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Manifest, PackedJournal } from "../manifest/manifest.js";
+import { OvertakenError } from "../writers/new-pack.js";
+import { quarantineLostRecords } from "./quarantine.js";
+import type { CompactionRun } from "./steps.js";
+
+/** What goes into one new pack at most. Its records are in memory meanwhile. */
+const CHANGES_MAX = 12_000;
+const RECORD_BYTES_MAX = 32 * 1024 * 1024;
+const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
+/** The part of those limits that all journals share equally, and the slices in which the rest is given out. */
+const EQUAL_SHARE = 1 / 2;
+const SLICE = 1 / 16;
+
+/** How far a journal is to be packed. */
+export interface PackingTarget {
+  readonly incarnation: IncarnationId;
+  /** The sequence of its checkpoint (H9). */
+  readonly sequence: number;
+  /** The place of that checkpoint. */
+  readonly at: Mark | undefined;
+  readonly isLast: boolean;
+}
+
+/** What was read of one journal, behind its mark `from`. */
+export interface Portion {
+  readonly target: PackingTarget;
+  readonly from: PackedJournal;
+  readonly frames: Scanned[];
+  /** "full": more can follow. "lost": the last records up to the target are. Undefined: the next cannot be read. */
+  end: "full" | "target" | "lost" | undefined;
+  /** The time of the last record that was read. */
+  timeMs: number;
+}
+
+/** Reports damage at which the compaction of a journal stops. Throws any other error. */
+export function stopAt({ warn }: HistoryDependencies, incarnation: IncarnationId, error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  warn(`the journal ${incarnation} is compacted only up to a record that cannot be read`, error);
+}
+
+/**
+ * Reads the records for one step of a compaction. A record waits for its base (H12), which may be in any journal, so
+ * each journal gets a share. The rest goes to those that are furthest behind in time: after many restarts, only the
+ * oldest journals can be packed. Wrong clocks cost speed here, and nothing else.
+ */
+export class CompactionInput {
+  private changes = 0;
+  private recordBytes = 0;
+  private contentBytes = 0;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly run: CompactionRun,
+    /** The part of the limits on changes and records that there is memory for. */
+    private readonly share: number,
+  ) {}
+
+  async read(targets: readonly PackingTarget[], { journals }: Manifest): Promise<Portion[]> {
+    const portions = targets.map((target): Portion => {
+      const from = journals[target.incarnation] ?? { at: JOURNAL_START, isOver: false, foreignAborts: [] };
+      return { target, from, frames: [], end: "full", timeMs: 0 };
+    });
+    const shared = portions.length > 1 ? EQUAL_SHARE : 1;
+    for (const [at, portion] of portions.entries())
+      await this.extend(portion, this.load + (shared - this.load) / (portions.length - at));
+    const open = new Set(portions.filter(({ end }) => end === "full"));
+    while (open.size > 0 && this.load < 1) {
+      const oldest = [...open].reduce((left, right) => (right.timeMs < left.timeMs ? right : left));
+      const { length } = oldest.frames;
+      await this.extend(oldest, Math.min(1, this.load + SLICE));
+      if (oldest.end !== "full" || oldest.frames.length === length) open.delete(oldest);
+    }
+    return portions;
+  }
+
+  /** The share of the limits that is used. */
+  private get load(): number {
+    return Math.max(
+      this.changes / (this.share * CHANGES_MAX),
+      this.recordBytes / Math.min(this.share * RECORD_BYTES_MAX, this.run.steps.recordBytesMax),
+      this.contentBytes / Math.min(CONTENT_BYTES_MAX, this.run.steps.contentBytesMax),
+    );
+  }
+
+  private async extend(portion: Portion, loadMax: number): Promise<void> {
+    const stop = (error: unknown) => stopAt(this.dependencies, portion.target.incarnation, error);
+    portion.end = await this.readOn(portion, loadMax).catch(stop);
+  }
+
+  private async readOn(portion: Portion, loadMax: number): Promise<Portion["end"]> {
+    const { from, frames, target } = portion;
+    const { incarnation, sequence } = target;
+    let at = frames.at(-1)?.next ?? from.at;
+    if (at.sequence >= sequence) return "target";
+    const scan = this.dependencies.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] });
+    for await (const scanned of scan) {
+      if (scanned.sequence > at.sequence + 1) await this.keepHole(incarnation, from, at, scanned);
+      if (scanned.sequence > sequence) return "lost";
+      const record = scanned.type === "operation" ? scanned.record : undefined;
+      const contentBytes = record ? bytesToPack(record) : 0;
+      // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
+      if (this.contentBytes > 0 && this.contentBytes + contentBytes > this.run.steps.contentBytesMax) return "full";
+      frames.push(scanned);
+      const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
+      at = scanned.next;
+      portion.timeMs = record?.timeMs ?? portion.timeMs;
+      this.recordBytes += sizeBytes;
+      this.changes += record?.changes.length ?? 1;
+      this.contentBytes += contentBytes;
+      await this.run.throttle.spend(sizeBytes);
+      if (at.sequence >= sequence) return "target";
+      if (this.load >= loadMax) return "full";
+    }
+    if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
+    await this.keepHole(incarnation, from, at, undefined);
+    return "lost";
+  }
+
+  /** Call this before a mark passes the records between `at` and `next`, or the end. */
+  private async keepHole(incarnation: IncarnationId, from: PackedJournal, at: Mark, next: Scanned | undefined) {
+    // The scan has passed over what another replica packed meanwhile.
+    const mark = this.dependencies.archive.markOf(incarnation);
+    if (mark && (mark.isFinal || mark.at.sequence !== from.at.sequence)) throw new OvertakenError();
+    // Its sweep has then removed the journal, and with it a mark that no pack needs.
+    if (!mark && !(await this.dependencies.journals.incarnations()).includes(incarnation)) throw new OvertakenError();
+    await quarantineLostRecords(this.dependencies, incarnation, at, next?.next);
+  }
+
+  /** Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost. */
+  private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
+    const read = readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0);
+    const frame = await unless(["ENOENT"], read).catch(ignoreDamage);
+    return frame?.type === FrameType.end;
+  }
+}

@@ -1,0 +1,72 @@
+import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
+import { andMore } from "../../monitoring/incidents/incident.js";
+import { type Mark, segmentName } from "../../storage/journal/position.js";
+import { JournalCorruptError } from "../../storage/journal/reader.js";
+import { ownerOf } from "../../storage/objects/store.js";
+import { DoubtError, FOUND, linkFound } from "../../storage/protocol/found.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { namesIn } from "../../storage/protocol/names.js";
+import { inHistory, shownName } from "../../volume/history-root.js";
+import type { Volume } from "../../volume/volume.js";
+import type { HistoryDependencies } from "../dependencies.js";
+
+/**
+ * Keeps for a person what is left of the lost records of a journal, and reports them. They lie after `at`, and before the
+ * record that ends at `next`. Their segments, and the objects without a record, get durable names in `found/`, because
+ * the sweep removes the others once the mark has passed.
+ */
+export async function quarantineLostRecords(
+  dependencies: HistoryDependencies,
+  incarnation: IncarnationId,
+  at: Mark,
+  next: Mark | undefined,
+): Promise<void> {
+  const { volume, journals } = dependencies;
+  const names: string[] = [];
+  for (const segment of await journals.holes.segmentsOf(incarnation, at.segment))
+    if (!next || segment <= next.segment) names.push(segmentName(incarnation, segment));
+  await linkFound(volume, names);
+  await keepObjects(volume, unrecordedOf(dependencies, incarnation));
+  const which = next ? `records ${at.sequence + 1} to ${next.sequence - 1}` : `the records after ${at.sequence}`;
+  const problem = `${which} are lost; what is left of them is in .safefile/found/`;
+  journals.onDamage(new JournalCorruptError({ incarnation, ...at }, problem));
+}
+
+/** As `quarantineLostRecords`, where a journal shows no hole, and only a baton or a later record tells that it has lost its end. */
+export async function keepUnrecorded(dependencies: HistoryDependencies, incarnation: IncarnationId): Promise<void> {
+  const kept = await keepObjects(dependencies.volume, unrecordedOf(dependencies, incarnation));
+  if (kept.length === 0) return;
+  const found = shownName(dependencies.volume, inHistory(dependencies.volume, FOUND));
+  const message = `The journal ${incarnation} has lost records of committed changes. Their contents may be in ${kept[0]}${andMore(kept.length)}, which ${found}/ keeps. Run \`safefile verify\`.`;
+  dependencies.warn("files were moved to found/", new DoubtError(message));
+}
+
+/** Tells the operations of `incarnation` that no journal or pack has. A cache may still have a record that is lost. */
+function unrecordedOf({ journals, archive }: HistoryDependencies, incarnation: IncarnationId) {
+  const recorded = new Set<OperationId>();
+  const read = async (): Promise<void> => {
+    for await (const each of journals.scan(incarnation))
+      if (each.type === "operation") recorded.add(each.record.operation);
+  };
+  let reading: Promise<void> | undefined;
+  return async (operation: OperationId): Promise<boolean> => {
+    if (partsOf(operation).incarnation !== incarnation) return false;
+    reading ??= read().catch(ignoreDamage);
+    await reading;
+    return !recorded.has(operation) && !(await archive.find(operation).catch(ignoreDamage));
+  };
+}
+
+/** Links the objects of some operations into `found/`, before the sweep takes them for garbage. Returns the new ones. */
+export async function keepObjects(
+  volume: Volume,
+  isLost: (operation: OperationId) => Promise<boolean> | boolean,
+): Promise<string[]> {
+  const names: string[] = [];
+  for (const shard of (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name)))
+    for (const object of (await volume.list(volume.control(`objects/${shard}`))) ?? []) {
+      const operation = ownerOf(object)?.operation;
+      if (operation && (await isLost(operation))) names.push(`objects/${shard}/${object}`);
+    }
+  return await linkFound(volume, names);
+}

@@ -1,0 +1,39 @@
+import { isPackDamage } from "../packs/failures.js";
+import type { Packs } from "../packs/packs.js";
+import type { RevisionLayout } from "../store/layouts.js";
+
+/** Tells whether all blocks of a layout are on the volume as they were written. It reads each block once. */
+export class BlockVerifier {
+  private readonly known = new Map<string, boolean>();
+
+  constructor(
+    private readonly packs: Packs,
+    private readonly spend: (sizeBytes: number) => Promise<void>,
+  ) {}
+
+  async of({ runs }: Pick<RevisionLayout, "runs">): Promise<boolean> {
+    for (const { source } of runs) {
+      if (!source?.pack) return false;
+      let isSound = this.known.get(source.key);
+      try {
+        if (isSound === undefined && source.deltaBase) {
+          await this.spend(source.deltaBase.sizeBytes);
+          await this.packs.contents.checkLoose({ ...source, pack: source.pack }, source.deltaBase);
+          isSound = true;
+        } else if (isSound === undefined) {
+          const file = await this.packs.file(source.pack);
+          const block = file.blocks[source.block]!;
+          await this.spend(block.length);
+          await file.check(block);
+          isSound = true;
+        }
+      } catch (error) {
+        if (!isPackDamage(error)) throw error;
+        isSound = false;
+      }
+      this.known.set(source.key, isSound);
+      if (!isSound) return false;
+    }
+    return true;
+  }
+}

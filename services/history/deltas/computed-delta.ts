@@ -1,0 +1,66 @@
+import { ByteReader } from "../../model/byte-reader.js";
+import type { Content } from "../../model/content.js";
+import { type Delta, isFromBase } from "../../model/delta.js";
+import { spend } from "../../model/spent-buffers.js";
+import { ContentCorruptError } from "../../storage/objects/store.js";
+import type { Throttle } from "../packs/throttle.js";
+import type { Bytes } from "../writers/new-pack.js";
+import type { DeltaBase } from "./delta-base.js";
+import { DeltaEncoder, NoDeltaError } from "./encoder.js";
+import type { OwnBytes } from "./pending-delta.js";
+
+/** So many own bytes wait in memory. For more, the content is read once again. */
+const HELD_BYTES_MAX = 8 * 1024 * 1024;
+/** What a comparison counts against the throttle. It writes nothing, and neither compresses nor reads back. */
+const THROTTLED_SHARE = 1 / 4;
+
+export interface ComputedDelta {
+  readonly delta: Delta;
+  readonly own: OwnBytes;
+}
+
+/**
+ * Compares a content that can be read again with a lender. Undefined if it has to be stored whole. `read` must throw
+ * ContentCorruptError at its end unless the bytes have the digest of the content.
+ */
+export async function computeDelta(
+  deltaBase: DeltaBase,
+  { sizeBytes }: Content,
+  read: Bytes,
+  throttle?: Throttle,
+): Promise<ComputedDelta | undefined> {
+  const held: Uint8Array[] = [];
+  let ownBytes = 0;
+  const encoder = new DeltaEncoder(deltaBase, sizeBytes, (bytes) => {
+    ownBytes += bytes.length;
+    if (ownBytes <= HELD_BYTES_MAX) held.push(Buffer.from(bytes));
+    else held.length = 0;
+  });
+  try {
+    for await (const bytes of read()) {
+      await encoder.add(bytes);
+      spend(bytes.length);
+      await throttle?.spend(THROTTLED_SHARE * bytes.length);
+    }
+    const delta = encoder.end();
+    return { delta, own: () => (ownBytes <= HELD_BYTES_MAX ? held : ownIn(read(), delta)) };
+  } catch (error) {
+    // The caller then stores the content whole, meets its damage again, and knows what to do.
+    if (error instanceof NoDeltaError || error instanceof ContentCorruptError) return undefined;
+    throw error;
+  }
+}
+
+async function* ownIn(content: AsyncIterable<Uint8Array>, { runs }: Delta): AsyncGenerator<Uint8Array> {
+  await using chunks = (async function* () {
+    yield* content;
+  })();
+  const reader = new ByteReader(chunks);
+  for (const run of runs)
+    for await (const bytes of reader.pieces(run.length)) {
+      if (!isFromBase(run)) yield bytes;
+      spend(bytes.length);
+    }
+  // The digest is compared at the end.
+  yield* reader.pieces();
+}

@@ -1,0 +1,116 @@
+/** Who borrows from a packed revision. Records in journals lean only on the newest packed revision of a path. */
+import { keyOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { FilePath } from "../../model/path.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import { isPackDamage } from "../packs/failures.js";
+import { isDelta } from "../packs/pack.js";
+import { heldIn } from "../packs/packed-change.js";
+import { type DeltaBaseKeys, deltaBaseKeysOf, type Packs } from "../packs/packs.js";
+import { type ByteSource, Layouts } from "../store/layouts.js";
+
+/** The one or two revisions of a change. */
+interface Revisions {
+  readonly path: FilePath;
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface PackedDelta {
+  readonly deltaBase: Omit<RevisionId, "operation">;
+  readonly dependent: RevisionId;
+  /** The pack of the borrower. */
+  readonly pack: ListedPack;
+}
+
+/** Tells whether a revision is one of `changes`. */
+export function memberOf(changes: readonly Revisions[]): (id: Omit<RevisionId, "operation">) => boolean {
+  const keys = new Set(
+    changes.flatMap(({ path, first, last }) => [first, last].map((revision) => keyOf({ path, revision }))),
+  );
+  return (id) => keys.has(keyOf(id));
+}
+
+/**
+ * The loans whose lender is one of `changes`. A pack whose records cannot be read is passed over, or it would stop all
+ * retention.
+ */
+export async function deltasOn(
+  packs: Packs,
+  manifest: Manifest,
+  changes: readonly Revisions[],
+): Promise<PackedDelta[]> {
+  const isDeltaBase = memberOf(changes);
+  const paths = [...Map.groupBy(changes, ({ path }) => path)].map(([path, own]) => ({
+    path,
+    first: own.reduce((least, each) => Math.min(least, each.first), Number.MAX_SAFE_INTEGER),
+    last: own.reduce((most, each) => Math.max(most, each.last), 0),
+  }));
+  let keys: DeltaBaseKeys[] | undefined;
+  const deltas: PackedDelta[] = [];
+  for (const pack of paths.length > 0 ? manifest.packs : []) {
+    const add = (deltaBase: PackedDelta["deltaBase"], dependent: RevisionId): void => {
+      if (isDeltaBase(deltaBase)) deltas.push({ deltaBase, dependent, pack });
+    };
+    try {
+      if (!(pack.hasLoans ?? (await packs.hasDeltas(pack)))) continue;
+      keys ??= deltaBaseKeysOf(paths);
+      for (const { dependent, ...deltaBase } of await packs.deltas(pack, keys)) add(deltaBase, dependent);
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+      // The table of loans only repeats what the revisions say.
+      await (async () => {
+        for await (const { id, body } of revisionsIn(packs, pack)) if (isDelta(body)) add(body.deltaBase, id);
+      })().catch((again: unknown) => {
+        if (!isPackDamage(again)) throw again;
+      });
+    }
+  }
+  return deltas;
+}
+
+/**
+ * The other packed revisions that share stored bytes with `ids`, and so still hold them when those are removed: borrowers,
+ * their borrowers, lenders, and equal chunks in the same pack. Equal bytes that were stored twice do not count.
+ * It reads the records of the packs in which these bytes lie. Throws the errors of packs.
+ */
+export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly RevisionId[]): Promise<RevisionId[]> {
+  const layouts = new Layouts(packs, manifest);
+  const runs: Run<ByteSource>[] = [];
+  for (const id of ids) {
+    const layout = await layouts.at(id);
+    if (layout.damage) throw layout.damage;
+    for (const run of layout.runs) runs.push(run);
+  }
+  const own = new Set(ids.map(keyOf));
+  const byLocation = Map.groupBy(runs, ({ source }) => source?.key);
+  const isShared = ({ source, offset, length }: Run<ByteSource>): boolean =>
+    byLocation.get(source?.key)?.some((each) => each.offset < offset + length && offset < each.offset + each.length) ??
+    false;
+  const names = new Set(runs.map(({ source }) => source?.pack?.name));
+  const holders: RevisionId[] = [];
+  const seen = new Set<string>();
+  let found: RevisionId[] = [];
+  const probe = async (other: RevisionId): Promise<void> => {
+    if (seen.has(keyOf(other))) return;
+    if (!own.has(keyOf(other)) && !(await layouts.at(other)).runs.some(isShared)) return;
+    // Only holders are remembered, since the packs may have millions of other revisions.
+    seen.add(keyOf(other));
+    found.push(other);
+  };
+  for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
+    for await (const { id: other } of revisionsIn(packs, pack, true)) await probe(other);
+  while (found.length > 0) {
+    const deltaBases = found.map(({ path, revision }) => ({ path, first: revision, last: revision }));
+    for (const each of found) if (!own.has(keyOf(each))) holders.push(each);
+    found = [];
+    for (const { dependent } of await deltasOn(packs, manifest, deltaBases)) await probe(dependent);
+  }
+  return holders.sort((left, right) => left.path.localeCompare(right.path) || left.revision - right.revision);
+}
+
+async function* revisionsIn(packs: Packs, pack: ListedPack, isStrict = false) {
+  for await (const { changes } of packs.paths(pack, isStrict ? {} : { onDamage: () => undefined }))
+    for (const change of changes)
+      for (const { path, revision, body } of heldIn(change))
+        yield { id: { operation: change.record.operation, path, revision }, body };
+}

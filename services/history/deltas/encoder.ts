@@ -1,0 +1,250 @@
+/**
+ * Describes a new content as a loan, in one pass over its bytes. It follows the lender while both are equal, so a small
+ * change costs one comparison and no digest. Where they differ it looks for the next equal range: at the same distance, then
+ * by the anchors nearby, and at last by those of the whole lender. Only bytes that it has compared are lent.
+ */
+
+import { addRun, DELTA_CONTENT_BYTES_MIN, type Delta, type Run } from "../../model/delta.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import { firstIndex } from "../../model/search.js";
+import { anchorsIn } from "../packs/chunker.js";
+import { Anchors, keyAt } from "./anchors.js";
+import type { DeltaBase } from "./delta-base.js";
+
+/** It takes so many bytes in one step. A range that is found reaches back to the start of its window at most. */
+const WINDOW_BYTES = 512 * 1024;
+/** Anchors lie about 512 bytes apart within this distance of the expected place. */
+const NEAR_BYTES = 512 * 1024;
+const NEAR_BITS = 9;
+const IN_PLACE_BYTES_MAX = 32 * 1024;
+const PROOF_BYTES = 4096;
+/** The whole lender is indexed when this share of its size was not found, with no long equal range in between. */
+const MISSED_SHARE = 1 / 256;
+const LONG_BYTES = 64 * 1024;
+/** Every reader has all runs in memory. So after each such number of them, a lent one must be twice as long. */
+const RUNS_STEP = 8 * 1024;
+/** A loan must have this share of the smaller of the two contents. For less, the chunker does better. */
+const BASE_SHARE_MIN = 1 / 4;
+/** A file whose parts are shuffled could make it read a block of the lender for each of its own anchors. */
+const JUMPS_MIN = 256;
+const JUMP_BYTES = 128 * 1024;
+
+const NO_BYTES = new Uint8Array();
+
+/** The content is better stored whole: it has too little of the lender, or that cannot be read. */
+export class NoDeltaError extends Error {}
+
+/** Gets the bytes that are not lent, in their order. They are valid until it returns. */
+export type OwnSink = (bytes: Uint8Array) => Promise<void> | void;
+
+interface Window {
+  readonly bytes: Uint8Array;
+  /** Set by the first search. */
+  anchors?: readonly number[];
+}
+
+/** The byte at `from` of a window is the one at `position` of the lender. */
+interface Match {
+  readonly from: number;
+  readonly position: number;
+}
+
+export class DeltaEncoder {
+  private readonly runs: Run<"own">[] = [];
+  private readonly baseBytes: number;
+  private readonly ownBytesMax: number;
+  private readonly near: Anchors;
+  private far: Anchors | undefined;
+  /** Where the lender has the next byte, if nothing was inserted or removed since the last equal range. */
+  private position = 0;
+  private ownBytes = 0;
+  private reusedBytes = 0;
+  private missedBytes = 0;
+  private jumpsLeft: number;
+
+  /** `sizeBytes` is the expected size of the content. */
+  constructor(
+    private readonly deltaBase: DeltaBase,
+    sizeBytes: number,
+    private readonly onOwn: OwnSink,
+  ) {
+    this.baseBytes = deltaBase.content.sizeBytes;
+    this.ownBytesMax = sizeBytes - BASE_SHARE_MIN * Math.min(sizeBytes, this.baseBytes);
+    this.near = new Anchors(this.bytesAt, this.baseBytes, NEAR_BITS);
+    this.jumpsLeft = JUMPS_MIN + sizeBytes / JUMP_BYTES;
+  }
+
+  /** Takes the next bytes of the content, and keeps none of them. Throws NoLoanError. */
+  async add(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; at += WINDOW_BYTES)
+      await this.addWindow({ bytes: bytes.subarray(at, at + WINDOW_BYTES) });
+  }
+
+  /** Throws NoLoanError. */
+  end(): Delta {
+    if (this.reusedBytes === 0) throw new NoDeltaError();
+    return { deltaBase: this.deltaBase.id, baseSha256: this.deltaBase.content.sha256, runs: this.runs };
+  }
+
+  private async addWindow(window: Window): Promise<void> {
+    const { bytes } = window;
+    for (let from = 0, isFound = false; from < bytes.length; ) {
+      await yieldIfDue();
+      const length = await this.equalBytes(bytes.subarray(from), this.position);
+      const last = this.runs.at(-1);
+      const goesOn = last && !last.source && last.offset + last.length === this.position;
+      if (length > 0 && (isFound || goesOn || this.isWorth(length, bytes.length - from))) {
+        this.copyFromBase(length);
+        from += length;
+        isFound = false;
+        continue;
+      }
+      const match = await this.search(window, from);
+      const to = match?.from ?? bytes.length;
+      await this.keep(bytes.subarray(from, to));
+      this.position = match?.position ?? this.position + to - from;
+      [from, isFound] = [to, true];
+    }
+  }
+
+  /** Whether so many equal bytes are worth a run, where the window has `leftBytes`. */
+  private isWorth(length: number, leftBytes: number): boolean {
+    const bytesMin = DELTA_CONTENT_BYTES_MIN * 2 ** Math.max(0, Math.floor(this.runs.length / RUNS_STEP) - 1);
+    return length >= Math.max(DELTA_CONTENT_BYTES_MIN, Math.min(bytesMin, leftBytes));
+  }
+
+  private copyFromBase(length: number): void {
+    addRun(this.runs, { source: undefined, offset: this.position, length });
+    this.position += length;
+    this.reusedBytes += length;
+    if (length >= LONG_BYTES) this.missedBytes = 0;
+  }
+
+  private async keep(bytes: Uint8Array): Promise<void> {
+    addRun(this.runs, { source: "own", offset: this.ownBytes, length: bytes.length });
+    this.ownBytes += bytes.length;
+    this.missedBytes += bytes.length;
+    if (this.ownBytes > this.ownBytesMax) throw new NoDeltaError();
+    if (bytes.length > 0) await this.onOwn(bytes);
+  }
+
+  /** The first range of the window from `from` on that the lender has, too. */
+  private async search(window: Window, from: number): Promise<Match | undefined> {
+    const { baseBytes, position } = this;
+    if (!window.anchors) {
+      const inPlace = await this.afterChangeInPlace(window.bytes, from);
+      if (inPlace) return inPlace;
+      window.anchors = anchorsIn(window.bytes, NEAR_BITS);
+      await this.near.add(position - NEAR_BYTES, position + window.bytes.length - from + NEAR_BYTES);
+    }
+    const match = await this.firstMatch(window, from);
+    const missedBytes = this.missedBytes + (match?.from ?? window.bytes.length) - from;
+    // A file that has only grown has lent all its old bytes.
+    const isUnrelated =
+      Math.min(missedBytes, baseBytes - this.reusedBytes) >= Math.max(LONG_BYTES, MISSED_SHARE * baseBytes);
+    if (this.far || !isUnrelated || baseBytes <= NEAR_BYTES) return match;
+    this.far = Anchors.ofAll(this.bytesAt, baseBytes, NEAR_BITS);
+    await this.far.add(0, baseBytes);
+    return await this.firstMatch(window, from);
+  }
+
+  /** The end of a short change in place. Anchors cost ten times as much as a comparison, and a database has many such changes. */
+  private async afterChangeInPlace(bytes: Uint8Array, from: number): Promise<Match | undefined> {
+    const match = await this.firstMatch({ bytes: bytes.subarray(0, from + IN_PLACE_BYTES_MAX) }, from);
+    if (!match) return undefined;
+    const rest = bytes.subarray(match.from);
+    const length = await this.equalBytes(rest, match.position);
+    // Zeros and short patterns are equal at a wrong distance, too.
+    const isProof = length >= PROOF_BYTES && anchorsIn(rest.subarray(0, PROOF_BYTES), NEAR_BITS).length > 0;
+    return isProof && this.isWorth(length, rest.length) ? match : undefined;
+  }
+
+  private async firstMatch({ bytes, anchors = [] }: Window, start: number): Promise<Match | undefined> {
+    const shift = this.position - start;
+    let next = firstIndex(anchors.length, (at) => anchors[at]! >= start);
+    let old: Uint8Array = NO_BYTES;
+    /** By the distance between window and lender: where an equal range ends that is too short. */
+    const refused = new Map<number, number>();
+    /** How many bytes before this step are equal at the same distance. */
+    let equal = 0;
+    for (let from = start; from < bytes.length; ) {
+      if (old.length === 0 && from + shift < this.baseBytes) old = await this.bytesAt(from + shift);
+      const stepBytes = Math.min(DELTA_CONTENT_BYTES_MIN, old.length || DELTA_CONTENT_BYTES_MIN, bytes.length - from);
+      const proposed: Match[] = [];
+      // Records of a fixed width agree in most bytes. A look at the lender for each would take a hundred times as long.
+      let head = 0;
+      let tail = 0;
+      while (head < stepBytes && old[head] === bytes[from + head]) head += 1;
+      if (equal < DELTA_CONTENT_BYTES_MIN && equal + head >= DELTA_CONTENT_BYTES_MIN)
+        proposed.push({ from: from - equal, position: from - equal + shift });
+      while (head + tail < stepBytes && old[stepBytes - 1 - tail] === bytes[from + stepBytes - 1 - tail]) tail += 1;
+      equal = head === stepBytes ? equal + head : tail;
+      for (; anchors[next]! < from + stepBytes; next++) {
+        const key = keyAt(bytes, anchors[next]!);
+        const position = this.near.positionOf(key) ?? this.far?.positionOf(key);
+        if (position !== undefined) proposed.push({ from: anchors[next]!, position });
+      }
+      for (const each of proposed) {
+        const distance = each.position - each.from;
+        if (each.from < (refused.get(distance) ?? 0)) continue;
+        if (Math.abs(distance - shift) > 4 * NEAR_BYTES && this.jumpsLeft-- <= 0) continue;
+        const after = await this.equalBytes(bytes.subarray(each.from), each.position);
+        const before = after > 0 ? await this.equalBytesBefore(bytes.subarray(start, each.from), each.position) : 0;
+        const match = { from: each.from - before, position: each.position - before };
+        if (this.isWorth(before + after, bytes.length - match.from)) return match;
+        refused.set(distance, each.from + after);
+        await yieldIfDue();
+      }
+      // A look at the lender ends the life of its earlier bytes.
+      old = proposed.length > 0 ? NO_BYTES : old.subarray(stepBytes);
+      from += stepBytes;
+    }
+    return undefined;
+  }
+
+  /** How many of the first of these bytes the lender has at `position`. */
+  private async equalBytes(bytes: Uint8Array, position: number): Promise<number> {
+    let length = 0;
+    while (length < bytes.length && position + length < this.baseBytes) {
+      const old = await this.bytesAt(position + length);
+      const compared = Math.min(old.length, bytes.length - length);
+      const equal = commonPrefix(bytes.subarray(length, length + compared), old.subarray(0, compared));
+      length += equal;
+      if (equal < compared) break;
+    }
+    return length;
+  }
+
+  /** How many of the last of these bytes the lender has before `position`. */
+  private async equalBytesBefore(bytes: Uint8Array, position: number): Promise<number> {
+    const lengthMax = Math.min(bytes.length, position);
+    let length = 0;
+    for (let stepBytes = DELTA_CONTENT_BYTES_MIN; length < lengthMax; ) {
+      const back = Math.min(lengthMax, length + stepBytes);
+      const old = await this.bytesAt(position - back);
+      const missingBytes = back - length - old.length;
+      if (missingBytes <= 0) {
+        while (length < back && old[back - length - 1] === bytes[bytes.length - length - 1]) length += 1;
+        if (length < back) break;
+      }
+      // If a piece of the lender ends within the step, the bytes behind that end come first.
+      stepBytes = missingBytes > 0 ? missingBytes : 2 * stepBytes;
+    }
+    return length;
+  }
+
+  /** Whatever is wrong with the lender must not keep the new content from being stored. */
+  private readonly bytesAt = (position: number): Promise<Uint8Array> =>
+    this.deltaBase.bytesAt(position).catch((cause: unknown) => {
+      throw new NoDeltaError("the lender cannot be read", { cause });
+    });
+}
+
+function commonPrefix(left: Uint8Array, right: Uint8Array): number {
+  if (Buffer.compare(left, right) === 0) return left.length;
+  let at = 0;
+  for (const stepBytes of [16 * 1024, 512])
+    while (Buffer.compare(left.subarray(at, at + stepBytes), right.subarray(at, at + stepBytes)) === 0) at += stepBytes;
+  while (left[at] === right[at]) at += 1;
+  return at;
+}

@@ -1,0 +1,153 @@
+import { type Content, sameBytes } from "../../model/content.js";
+import { type Delta, inPlace, isFromBase, keyOf, lengthOf, type RevisionId } from "../../model/delta.js";
+import { changeOf, contentAt, type OperationRecord } from "../../model/record.js";
+import { allows } from "../../old-formats/capabilities.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
+import { isPackDamage } from "../packs/failures.js";
+import { externalOf } from "../packs/packed-change.js";
+import type { Throttle } from "../packs/throttle.js";
+import type { AddedBody } from "../packs/writer.js";
+import type { Layouts } from "../store/layouts.js";
+import type { Bytes, NewPack } from "../writers/new-pack.js";
+import { computeDelta } from "./computed-delta.js";
+import { type DeltaBase, PackedDeltaBases, unpackedDeltaBase } from "./delta-base.js";
+import { type OwnBytes, PendingDelta } from "./pending-delta.js";
+
+/** Versions up to this size that a pack has whole lie side by side, and compress better than loans. */
+const CHUNKED_BYTES_MAX = 4 * 1024 * 1024;
+
+/** The last content of a path that this pack has, unless that borrows in its record. */
+interface Last {
+  readonly id: RevisionId;
+  readonly content: Content;
+  readonly isWhole: boolean;
+}
+
+/** Packs the contents of one batch that borrow, or have much of the revision before them. */
+export class NewDeltas {
+  /** The contents of the batch that one of its others borrows from. */
+  private readonly inBatch = new Map<string, Content | undefined>();
+  private readonly deltaBases: PackedDeltaBases;
+  private last: Last | undefined;
+  /** The lender of the first content of the present path that borrows in its record. */
+  private firstBase: { readonly path: string; readonly deltaBase: RevisionId } | undefined;
+
+  constructor(
+    private readonly dependencies: Pick<HistoryDependencies, "archive" | "store">,
+    private readonly layouts: Layouts,
+    private readonly pack: NewPack,
+    records: readonly OperationRecord[],
+    /** On a full volume nothing is compared or copied: a content stays in its object, and keeps no lender from going. */
+    private readonly isTight: boolean,
+  ) {
+    this.deltaBases = new PackedDeltaBases(dependencies.archive);
+    const deltaBases = new Set<string>();
+    for (const { changes } of records)
+      for (const { content } of changes) {
+        const delta = content && deltaOf(content);
+        if (delta) deltaBases.add(nameOf(delta.deltaBase));
+      }
+    for (const { operation, changes } of deltaBases.size > 0 ? records : [])
+      for (const change of changes)
+        for (const revision of [change.revision - 1, change.revision]) {
+          const name = nameOf({ operation, path: change.path, revision });
+          if (deltaBases.has(name)) this.inBatch.set(name, contentAt(change, revision));
+        }
+  }
+
+  /** Packs a content whose record has a loan. It reads only the own bytes. Undefined for one that has to be stored anew. */
+  async add(id: RevisionId, content: Content): Promise<AddedBody | undefined> {
+    const { body } = content;
+    const delta = deltaOf(content);
+    if (!delta) return undefined;
+    const own = () => ("own" in body ? [body.own] : this.ownInObject(content, delta));
+    const inBatch = this.inBatch.get(nameOf(delta.deltaBase));
+    const isInBatch = inBatch !== undefined && sameBytes(inBatch.sha256, delta.baseSha256);
+    const added = await this.addDelta(id, content, { delta, own }, isInBatch);
+    if (added && !("own" in body)) this.last = { id, content, isWhole: false };
+    else if (added && this.firstBase?.path !== id.path) this.firstBase = { path: id.path, deltaBase: delta.deltaBase };
+    return added;
+  }
+
+  /**
+   * Packs a large content as a loan from an earlier revision of its path, if it has much of that. Call this in the order of
+   * the revisions of a path. `read` checks the digest.
+   */
+  async addCompared(id: RevisionId, record: OperationRecord, content: Content, read: Bytes, throttle: Throttle) {
+    if (this.isTight || content.sizeBytes <= WHOLE_BYTES_MAX || !allows(this.layouts.manifest, "loans"))
+      return undefined;
+    const last = this.last?.id.path === id.path ? this.last : undefined;
+    if (last?.isWhole && content.sizeBytes <= CHUNKED_BYTES_MAX) return undefined;
+    const deltaBase = last
+      ? unpackedDeltaBase(this.dependencies.store, last.id, last.content)
+      : // Whatever is wrong with an older revision must not keep this one from being packed.
+        await this.packedBefore(id, record).catch(() => undefined);
+    const found = deltaBase && (await computeDelta(deltaBase, content, read, throttle));
+    const added = found && (await this.addDelta(id, content, found, last !== undefined));
+    if (added) this.last = { id, content, isWhole: false };
+    return added;
+  }
+
+  /** Notes a content that the pack has got whole. */
+  noteWhole(id: RevisionId, content: Content): void {
+    if (content.sizeBytes > WHOLE_BYTES_MAX && !("own" in content.body)) this.last = { id, content, isWhole: true };
+  }
+
+  /** The packed head of the path, or the revision before that: many programs remove or empty a file before they write it. */
+  private async packedBefore({ path }: RevisionId, record: OperationRecord): Promise<DeltaBase | undefined> {
+    const { archive } = this.dependencies;
+    const firstBase = this.firstBase?.path === path && (await this.deltaBases.open(this.firstBase.deltaBase));
+    if (firstBase) return firstBase;
+    const head = changeOf(record, path)?.baseRevision ? await archive.headOf(path) : undefined;
+    if (!head) return undefined;
+    const { operation, revision } = head;
+    if (head.sizeBytes > WHOLE_BYTES_MAX) return await this.deltaBases.open({ operation, path, revision });
+    const before = revision > 1 && head.sizeBytes === 0 && (await archive.at(path, revision - 1));
+    return before
+      ? await this.deltaBases.open({ operation: before.operation, path, revision: revision - 1 })
+      : undefined;
+  }
+
+  /** A damaged lender counts if nothing else has the bytes: its repair then repairs the borrower, too. */
+  private async addDelta(
+    id: RevisionId,
+    content: Content,
+    { delta, own }: { delta: Delta; own: OwnBytes },
+    isInBatch: boolean,
+  ) {
+    const { pack, layouts } = this;
+    const isNeeded = "own" in content.body;
+    const pendingDelta = isInBatch
+      ? "as it is"
+      : await PendingDelta.of(layouts, delta, this.isTight).catch((error: unknown) => {
+          if (!isPackDamage(error)) throw error;
+          return isNeeded ? ("as it is" as const) : undefined;
+        });
+    const added =
+      pendingDelta === "as it is"
+        ? await pack.addDelta(id, content, delta.deltaBase, delta.runs, own())
+        : pendingDelta && (pendingDelta.isWhole || isNeeded) && (await pendingDelta.addTo(pack, id, content, own));
+    return added && !(added instanceof Error) ? added : undefined;
+  }
+
+  private async *ownInObject(content: Content, { runs }: Delta): AsyncGenerator<Uint8Array> {
+    const { store } = this.dependencies;
+    for (const run of inPlace(runs, "own")) if (!isFromBase(run)) yield* store.read(content, run.offset, run.length);
+  }
+}
+
+/** How many bytes of contents a record is expected to bring into its pack. */
+export function bytesToPack({ changes }: OperationRecord): number {
+  let sizeBytes = 0;
+  for (const change of changes) {
+    const { content } = change;
+    const delta = content && deltaOf(content);
+    sizeBytes +=
+      (content?.sizeBytes ?? 0) - lengthOf(delta?.runs.filter(isFromBase) ?? []) + (externalOf(change)?.sizeBytes ?? 0);
+  }
+  return sizeBytes;
+}
+
+const deltaOf = ({ body }: Content): Delta | undefined => ("inline" in body ? undefined : body.delta);
+const nameOf = (id: RevisionId): string => `${id.operation} ${keyOf(id)}`;

@@ -1,0 +1,129 @@
+import { ByteReader } from "../../model/byte-reader.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import {
+  addRun,
+  compose,
+  composeAll,
+  type Delta,
+  isFromBase,
+  lengthOf,
+  type RevisionId,
+  type Run,
+} from "../../model/delta.js";
+import { yieldIfDue } from "../../model/event-loop.js";
+import { CONTENTS_BYTES_MAX } from "../packs/block-writer.js";
+import type { AddedBody } from "../packs/writer.js";
+import { type ByteSource, isScattered, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";
+import type { NewPack } from "../writers/new-pack.js";
+
+/** A read looks each lender up. Merges keep chains shorter than this, so it matters where packs come faster. */
+const HOPS_MAX = 32;
+/** What a run weighs beside own bytes. */
+const RUN_BYTES = 32;
+/** Stands for the new bytes of a content. */
+const NEW: ByteSource = { key: "new", pack: undefined, block: 0 };
+
+/** Yields the bytes that a loan does not lend, anew at each call. */
+export type OwnBytes = () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+interface Shortcut {
+  readonly deltaBase: RevisionId;
+  /** What has a place in a pack is copied. */
+  readonly runs: readonly Run<ByteSource>[];
+}
+
+/**
+ * A loan from a packed revision, on its way into a pack. If the new revision would be slow to read, it takes a shortcut: it
+ * copies what it has of its nearest lenders, and borrows from the one before them. It passes over each lender that weighs at
+ * most twice as much as those that it has passed, so a byte is copied about log n times in n changes.
+ */
+export class PendingDelta {
+  private constructor(
+    private readonly layouts: Layouts,
+    private readonly delta: Delta,
+    private readonly shortcut: Shortcut | undefined,
+    /** False if bytes of the lender cannot be found. */
+    readonly isWhole: boolean,
+  ) {}
+
+  /**
+   * Undefined if no pack has that lender, or the content has to be stored whole. With `isTight` there is no room for that,
+   * nor for a shortcut. Throws the errors of packs.
+   */
+  static async of(layouts: Layouts, delta: Delta, isTight = false): Promise<PendingDelta | undefined> {
+    const found = await layouts.find(delta.deltaBase);
+    if (!found || !sameBytes(found.content.sha256, delta.baseSha256)) return undefined;
+    const layout = found.body === "lost" ? undefined : await layouts.of(found.body, found.content);
+    const isWhole = layout?.runs.every(({ source }) => source?.pack) ?? false;
+    const shortcut =
+      layout && isWhole && !isTight && layout.deltaBases.length > 0 ? await shortcutOf(delta, layout) : undefined;
+    return shortcut === "scattered" ? undefined : new PendingDelta(layouts, delta, shortcut, isWhole);
+  }
+
+  /** The revision that must stay until the pack counts (H15), besides the lender of the loan. */
+  get ancestor(): RevisionId | undefined {
+    return this.shortcut?.deltaBase;
+  }
+
+  /** Returns the error if the own bytes are damaged. */
+  async addTo(pack: NewPack, id: RevisionId, content: Content, own: OwnBytes): Promise<AddedBody | Error> {
+    const { delta, shortcut } = this;
+    const added =
+      shortcut && (await pack.addDelta(id, content, shortcut.deltaBase, shortcut.runs, this.copied(shortcut, own)));
+    // A repair of what could not be copied repairs the plain loan, too.
+    return added && !(added instanceof Error)
+      ? added
+      : await pack.addDelta(id, content, delta.deltaBase, delta.runs, own());
+  }
+
+  private async *copied({ runs }: Shortcut, own: OwnBytes): AsyncGenerator<Uint8Array> {
+    await using chunks = (async function* () {
+      yield* own();
+    })();
+    const reader = new ByteReader(chunks);
+    for (const run of runs)
+      if (run.source === NEW) yield* reader.pieces(run.length);
+      else if (!isFromBase(run)) yield await this.layouts.packs.contents.piece(piecesIn([run])![0]!);
+    // The source compares its checksum at its end.
+    yield* reader.pieces();
+  }
+}
+
+const weightOf = (runs: readonly Run<unknown>[]): number =>
+  RUN_BYTES * runs.length + lengthOf(runs.filter((run) => !isFromBase(run)));
+
+/** Undefined if the loan needs none. `layout` is that of its lender. */
+async function shortcutOf(delta: Delta, layout: RevisionLayout): Promise<Shortcut | "scattered" | undefined> {
+  const { steps, deltaBases } = layout;
+  const sizeBytes = lengthOf(delta.runs);
+  let runs: readonly Run<ByteSource>[] = delta.runs.map((run) => ({ ...run, source: run.source && NEW }));
+  for (let passed = 0; ; ) {
+    if (deltaBases.length - passed < HOPS_MAX) {
+      const rest = passed === 0 ? layout.runs : composeAll(steps.slice(passed));
+      await yieldIfDue();
+      if (!isScattered({ runs: compose(inNewBlocks(runs), rest), deltaBases: [] }, sizeBytes))
+        return passed === 0 ? undefined : { deltaBase: deltaBases[passed - 1]!, runs };
+    }
+    if (passed === deltaBases.length) return "scattered";
+    let weight = weightOf(runs);
+    do {
+      await yieldIfDue();
+      weight += weightOf(steps[passed]!);
+      runs = compose(runs, steps[passed++]!);
+    } while (passed < deltaBases.length && weightOf(steps[passed]!) <= 2 * weight);
+  }
+}
+
+/** About where a pack will have the runs that are not lent. */
+function inNewBlocks(runs: readonly Run<ByteSource>[]): Run<ByteSource>[] {
+  const placed: Run<ByteSource>[] = [];
+  let offset = 0;
+  let source = NEW;
+  for (const run of runs) {
+    const block = Math.floor(offset / CONTENTS_BYTES_MAX);
+    if (block !== source.block) source = { ...NEW, key: `new ${block}`, block };
+    addRun(placed, isFromBase(run) ? run : { source, offset, length: run.length });
+    if (!isFromBase(run)) offset += run.length;
+  }
+  return placed;
+}

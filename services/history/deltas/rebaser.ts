@@ -1,0 +1,151 @@
+import type { Content } from "../../model/content.js";
+import { isFromBase, keyOf, lengthOf, lostPartOf, type RevisionId, type Run } from "../../model/delta.js";
+import type { FilePath } from "../../model/path.js";
+import { allows } from "../../old-formats/capabilities.js";
+import { isPackDamage } from "../packs/failures.js";
+import { type DeltaBody, isDelta, type PackedBody } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import type { AddedBody } from "../packs/writer.js";
+import { type ByteSource, type Layouts, piecesIn, type RevisionLayout } from "../store/layouts.js";
+import type { Bytes, NewPack } from "../writers/new-pack.js";
+import { BlockVerifier } from "./block-verifier.js";
+import { deltaByLocation } from "./by-location.js";
+import { partialContentOf } from "./partial-content.js";
+
+/**
+ * Stores a content whole from `bytes`, which compare its digest themselves, or else from a copy. Undefined stands for bytes
+ * that were lost before.
+ */
+export type AddWhole = (content: Content, path: FilePath, bytes: Bytes | undefined) => Promise<AddedBody | "lost">;
+
+export interface RebaserOptions {
+  /** Whether a revision is about to be removed, from any pack. */
+  isGoing(id: Omit<RevisionId, "operation">): boolean;
+  readonly addWhole: AddWhole;
+  /** Set in a repair: whether a damaged content has a copy somewhere. */
+  readonly hasCopy: ((content: Content, path: FilePath) => Promise<boolean>) | undefined;
+  readonly throttle: Throttle;
+}
+
+interface BaseCandidate {
+  readonly deltaBase: RevisionId;
+  readonly runs: readonly Run<ByteSource>[];
+  readonly reusedBytes: number;
+}
+
+/**
+ * Carries contents from old packs into a new one. A content that borrows gets the lender that has most of its bytes among
+ * those that stay, and the rest as its own. So a lender that goes hands its bytes to the first of its heirs, and the
+ * later ones borrow from that.
+ */
+export class DeltaRebaser {
+  private before: RevisionId | undefined;
+  /** In a repair: the revisions that read back from the new pack. */
+  private readonly sound = new Set<string>();
+  private readonly verifier: BlockVerifier;
+
+  constructor(
+    private readonly layouts: Layouts,
+    private readonly pack: NewPack,
+    private readonly options: RebaserOptions,
+  ) {
+    this.verifier = new BlockVerifier(layouts.packs, (sizeBytes) => options.throttle.spend(sizeBytes));
+  }
+
+  /** Call this for the revisions of each path in their order. */
+  async add(id: RevisionId, content: Content, body: PackedBody): Promise<AddedBody | "lost"> {
+    const { packs } = this.layouts;
+    const added = isDelta(body)
+      ? await this.addDependent(id, content, body)
+      : await this.addWhole(id, content, body === "lost" ? undefined : () => packs.read(content, body));
+    this.before = id;
+    return added === "lost" && body !== "lost" ? await this.addPartialContent(id, content, body) : added;
+  }
+
+  private async addPartialContent(id: RevisionId, content: Content, body: Exclude<PackedBody, "lost">) {
+    const { layouts } = this;
+    if (!this.options.hasCopy || !allows(layouts.manifest, "loans")) return "lost";
+    const runs = await partialContentOf((await layouts.of(body, content)).runs, this.verifier);
+    return (runs && (await this.addDelta(id, content, { deltaBase: lostPartOf(id), runs }))) ?? "lost";
+  }
+
+  /** Undefined if the bytes that it does not borrow cannot be read. */
+  private async addDelta(id: RevisionId, content: Content, { deltaBase, runs }: Omit<BaseCandidate, "reusedBytes">) {
+    const own = piecesIn(runs.filter((run) => !isFromBase(run)));
+    const bytes = own && this.layouts.packs.read({ sizeBytes: lengthOf(own) }, own);
+    const added = bytes && (await this.pack.addDelta(id, content, deltaBase, runs, bytes));
+    return added instanceof Error ? undefined : added;
+  }
+
+  private async addDependent(id: RevisionId, content: Content, body: DeltaBody): Promise<AddedBody | "lost"> {
+    const { hasCopy, throttle } = this.options;
+    await throttle.spend(0);
+    const layout = await this.layouts.of(body);
+    const candidate = await this.bestBase(id, body, layout);
+    const isSound =
+      !hasCopy || (candidate && this.sound.has(keyOf(candidate.deltaBase))) || (await this.verifier.of(layout));
+    // Without a copy it goes on borrowing, so that a later repair of its lender repairs it, too.
+    if (candidate && (isSound || !(await hasCopy?.(content, id.path)))) {
+      const added = await this.addDelta(id, content, candidate);
+      if (added) {
+        if (hasCopy && isSound) this.sound.add(keyOf(id));
+        return added;
+      }
+    }
+    const pieces = piecesIn(layout.runs);
+    if (pieces) return await this.addWhole(id, content, () => this.layouts.packs.read(content, pieces));
+    const { damage } = layout;
+    return await this.addWhole(id, content, damage && (() => failing(damage)));
+  }
+
+  private async addWhole(id: RevisionId, content: Content, bytes: Bytes | undefined): Promise<AddedBody | "lost"> {
+    const added = await this.options.addWhole(content, id.path, bytes);
+    if (this.options.hasCopy && added !== "lost") this.sound.add(keyOf(id));
+    return added;
+  }
+
+  /** All that are asked are older than `id`, so loans never form a cycle. Undefined if none has any of its bytes. */
+  private async bestBase(id: RevisionId, body: DeltaBody, layout: RevisionLayout): Promise<BaseCandidate | undefined> {
+    const { isGoing } = this.options;
+    let best: BaseCandidate | undefined;
+    const ask = async (deltaBase: RevisionId | undefined): Promise<void> => {
+      if (!deltaBase || (best && keyOf(best.deltaBase) === keyOf(deltaBase))) return;
+      const runs = deltaByLocation(layout.runs, (await this.layouts.at(deltaBase)).runs);
+      const reusedBytes = lengthOf(runs.filter(isFromBase));
+      if (reusedBytes > (best?.reusedBytes ?? 0)) best = { deltaBase, runs, reusedBytes };
+    };
+    const before = this.before?.path === id.path ? this.before : undefined;
+    const isOrphan = isGoing(body.deltaBase);
+    await ask(isOrphan && before?.revision !== id.revision - 1 ? await this.keptBefore(id) : before);
+    if (isOrphan && body.deltaBase.path !== id.path) await ask(await this.keptBefore(body.deltaBase));
+    if (isOrphan || (best?.reusedBytes ?? 0) < lengthOf(body.runs.filter(isFromBase)))
+      await ask(layout.deltaBases.find((each) => !isGoing(each)));
+    return best;
+  }
+
+  /** The newest revision of the path before this one that stays, in any pack. */
+  private async keptBefore({ path, revision: limit }: RevisionId): Promise<RevisionId | undefined> {
+    const { packs, manifest } = this.layouts;
+    let kept: RevisionId | undefined;
+    for (const pack of manifest.packs)
+      try {
+        let newest = 0;
+        for (const { first, last, isRemoved } of await packs.ranges(pack, path)) {
+          let revision = isRemoved ? 0 : Math.min(last, limit - 1);
+          while (revision >= first && this.options.isGoing({ path, revision })) revision -= 1;
+          if (revision >= first) newest = Math.max(newest, revision);
+        }
+        const found = newest > (kept?.revision ?? 0) && (await packs.find(pack, path, { revision: newest }));
+        if (found) kept = { operation: found.record.operation, path, revision: newest };
+      } catch (error) {
+        // Another lender will do.
+        if (!isPackDamage(error)) throw error;
+      }
+    return kept;
+  }
+}
+
+// biome-ignore lint/correctness/useYield: it stands for bytes that cannot be read.
+async function* failing(error: Error): AsyncGenerator<Uint8Array> {
+  throw error;
+}

@@ -1,0 +1,68 @@
+import { DELTA_CONTENT_BYTES_MIN } from "../../model/delta.js";
+import { allows } from "../../old-formats/capabilities.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import { numberOf } from "../manifest/manifests.js";
+import { isPackDamage } from "../packs/failures.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type ExpiredChange, lifetimesOf, packedPath } from "./retention.js";
+
+/**
+ * The loans of packs that are missing or do not open. Such a pack may come back, and is useless without its delta bases
+ * (I19). Nothing says which those are, and a copy may build on any path. So every change stays that is large enough
+ * for a base, and no younger than that pack. Retention goes on for all others (I18).
+ */
+export class UnreadableDeltas {
+  /** By name: whether a pack hides its loans. */
+  private readonly probed = new Map<string, Promise<boolean>>();
+  private readonly hiding = new WeakMap<Manifest, ListedPack[]>();
+
+  constructor(private readonly dependencies: HistoryDependencies) {}
+
+  /** Those of `changes` that such a pack may build on. */
+  async basesAmong(manifest: Manifest, changes: readonly ExpiredChange[]): Promise<Set<ExpiredChange>> {
+    // Captures and large transactions borrow from smaller files than journals do.
+    const bytesMin = Math.min(DELTA_CONTENT_BYTES_MIN, this.dependencies.limits.inlineBytesMax + 1);
+    const large = changes.filter(({ sizeBytes, mayBeDeltaBase }) => mayBeDeltaBase || sizeBytes >= bytesMin);
+    const packs = large.length > 0 ? await this.hidingIn(manifest) : [];
+    // A pack is named after the generation before the one in which it first counted.
+    return new Set(large.filter(({ generation }) => packs.some(({ name }) => generation <= numberOf(name) + 1)));
+  }
+
+  /** Whether such a pack may build on any revision of a deleted path. */
+  async mayNeed(manifest: Manifest, head: HeadEntry, throttle: Throttle): Promise<boolean> {
+    if ((await this.hidingIn(manifest)).length === 0) return false;
+    const { ranges } = await packedPath(this.dependencies, manifest, head.path, head, throttle);
+    return (await this.basesAmong(manifest, lifetimesOf(manifest, head.path, ranges))).size > 0;
+  }
+
+  private async hidingIn(manifest: Manifest): Promise<ListedPack[]> {
+    const known = this.hiding.get(manifest);
+    if (known) return known;
+    const packs = [];
+    for (const pack of allows(manifest, "loans") ? manifest.packs : [])
+      if (pack.hasLoans !== false && (await this.hides(pack))) packs.push(pack);
+    this.hiding.set(manifest, packs);
+    return packs;
+  }
+
+  private hides(pack: ListedPack): Promise<boolean> {
+    const probed = this.probed.get(pack.name) ?? this.probe(pack);
+    this.probed.set(pack.name, probed);
+    return probed;
+  }
+
+  private async probe(pack: ListedPack): Promise<boolean> {
+    const { packs, manifests } = this.dependencies.archive;
+    try {
+      await packs.fresh().file(pack);
+      return false;
+    } catch (error) {
+      // The successor of a pack that was replaced tells its loans.
+      if (!(await manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) return false;
+      if (!isPackDamage(error)) throw error;
+      return true;
+    }
+  }
+}

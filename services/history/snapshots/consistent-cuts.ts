@@ -1,0 +1,182 @@
+import { OverloadedError } from "../../errors/index.js";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { pause } from "../../model/waiting.js";
+import { tracedStage } from "../../monitoring/telemetry/stage-span.js";
+import { membersOf } from "../../storage/journal/members.js";
+import { namesIn } from "../../storage/protocol/names.js";
+import { type Barrier, BarrierHeldError, unlessHeld } from "../coordination/barrier.js";
+import { isClosed } from "../coordination/members.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Manifest } from "../manifest/manifest.js";
+
+/** A replica that dies, or a capture that ends a batch, spoils an attempt. */
+const ATTEMPTS_MAX = 20;
+/** Each step waits this long at most. A replica notes a barrier only after its changes under way, which may be large. */
+const WAIT_MS_MAX = 600_000;
+/** How often packing may end short of the instant. All its records are resolved, so only damage holds it up. */
+const PACKINGS_MAX = 3;
+/** After a series of instants of this length, a replica leaves a gap. Another that waits looks every 100 ms. */
+const SERIES_MS_MAX = 1_000;
+const GAP_MS = 200;
+
+export interface CutSteps {
+  /** Packs what is resolved. */
+  compact(): Promise<void>;
+  /** Makes the swap that ends the instant, from a manifest that has exactly the changes before it. */
+  use(manifest: Manifest, id: number): Manifest | Promise<Manifest>;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** By incarnation: the sequence of its last record before the instant; Infinity for one that was closed by then. */
+type Ends = ReadonlyMap<string, number>;
+
+/**
+ * Brings about a manifest that has all changes before one instant, and none after it (docs/internals/snapshots.md).
+ *
+ *     announced   a replica that knows of it looks at the manifest before each record. A barrier proves that all do
+ *     struck      the instant is this swap. A replica that first sees it notes where its journal ends, and goes on
+ *     packed      compaction stops at those ends
+ *     used        one swap checks the marks against the ends, adds the snapshot, and ends the instant
+ *
+ * No writer waits for another replica, and no clock or lease takes part. Any replica may end an instant at any step.
+ */
+export class ConsistentCuts {
+  private isTaking = false;
+  private readonly series = { beganMs: 0, endedMs: Number.NEGATIVE_INFINITY };
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly barrier: Barrier,
+  ) {}
+
+  /** Throws BarrierHeldError. */
+  take(steps: CutSteps): Promise<void> {
+    return this.dependencies.scheduler.run("instant", steps.signal, async () => {
+      await this.leaveGap(steps.signal);
+      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        steps.signal?.throwIfAborted();
+        this.isTaking = true;
+        try {
+          if (await this.attempt(steps, attempt)) return;
+        } finally {
+          this.isTaking = false;
+          // `endAbandoned` is called at each heartbeat, too.
+          await this.endAbandoned().catch(() => undefined);
+          this.series.endedMs = performance.now();
+        }
+      }
+      throw new OverloadedError({ what: "attempts at a snapshot beside other replicas", limit: ATTEMPTS_MAX });
+    });
+  }
+
+  /** Ends an instant at which no replica works any more. It would hold compaction back. */
+  async endAbandoned(): Promise<void> {
+    const { volume, archive, incarnation } = this.dependencies;
+    const { instant } = archive.manifests.known.manifest;
+    if (!instant) return;
+    const isOwn = instant.incarnation === incarnation.id;
+    if (isOwn ? this.isTaking : !(await isClosed(volume, instant.incarnation as IncarnationId))) return;
+    await archive.manifests.update(({ instant: now, ...rest }) => (now?.id === instant.id ? rest : undefined));
+  }
+
+  /** Replicas have no queue among them, so one with many snapshots would keep the others from theirs. */
+  private async leaveGap(signal: AbortSignal | undefined): Promise<void> {
+    const { series } = this;
+    const nowMs = performance.now();
+    if (nowMs - series.endedMs < GAP_MS) {
+      if (nowMs - series.beganMs < SERIES_MS_MAX) return;
+      if ((await membersOf(this.dependencies.volume)).length > 1) await pause(GAP_MS, signal);
+    }
+    series.beganMs = performance.now();
+  }
+
+  /** False if the instant was spoiled. */
+  private async attempt(steps: CutSteps, spoiled: number): Promise<boolean> {
+    const { manifests } = this.dependencies.archive;
+    const retryLimits = { msMax: WAIT_MS_MAX, signal: steps.signal };
+    const id = await unlessHeld("instant", retryLimits, () => this.announce(spoiled));
+    const goal = await tracedStage("snapshot.barrier", () =>
+      this.barrier.untilNoted(id, performance.now() + WAIT_MS_MAX, steps.signal),
+    );
+    const struck = await this.markCut(id);
+    if (!struck) return false;
+    const closed = [...goal].filter(([, sequence]) => !Number.isFinite(sequence));
+    const ends = await tracedStage("snapshot.cut", () =>
+      unlessHeld("note", retryLimits, () => this.endsOf(id, struck, new Map(closed))),
+    );
+    if (!ends) return false;
+    for (let packings = 1; ; packings++) {
+      await tracedStage("snapshot.pack", () => steps.compact());
+      const short = await this.barrier.missing(ends);
+      if (!short) break;
+      if (manifests.known.manifest.instant?.id !== id) return false;
+      if (packings === PACKINGS_MAX) throw short;
+    }
+    return await tracedStage("snapshot.commit", () =>
+      manifests.update(({ instant, ...now }) =>
+        instant?.id === id && !hasPassed(now, struck, ends) ? steps.use(now, id) : undefined,
+      ),
+    );
+  }
+
+  /** Returns the id of the instant. A volume has one at a time. */
+  private async announce(spoiled: number): Promise<number | BarrierHeldError> {
+    const { archive, incarnation } = this.dependencies;
+    const { manifests } = archive;
+    const isOther = (instant: Manifest["instant"]) => instant !== undefined && instant.incarnation !== incarnation.id;
+    await manifests.current();
+    await this.endAbandoned();
+    // An update syncs, also if it changes nothing.
+    if (!isOther(manifests.known.manifest.instant))
+      await manifests.update((now) => {
+        const id = (now.barrier ?? 0) + 1;
+        const instant = { id, incarnation: incarnation.id, spoiled };
+        return isOther(now.instant) ? undefined : { ...now, barrier: id, instant };
+      });
+    const { instant } = manifests.known.manifest;
+    if (instant?.incarnation !== incarnation.id)
+      return new BarrierHeldError((instant?.incarnation ?? incarnation.id) as IncarnationId, "snapshot");
+    this.dependencies.wake?.();
+    return instant.id;
+  }
+
+  /** Returns a manifest from right before the instant, with the number of its second barrier. */
+  private async markCut(id: number): Promise<Manifest | undefined> {
+    let struck: Manifest | undefined;
+    await this.dependencies.archive.manifests.update((now) => {
+      const { instant } = now;
+      struck = undefined;
+      // With a number, the reply to an earlier rename was lost. What was packed since is not known.
+      if (instant?.id !== id || instant.struck) return undefined;
+      const barrier = (now.barrier ?? 0) + 1;
+      struck = { ...now, barrier, instant: { ...instant, struck: barrier } };
+      return struck;
+    });
+    this.dependencies.wake?.();
+    return struck;
+  }
+
+  /** Undefined if the instant has ended, or a replica was closed without telling where its journal ended. */
+  private async endsOf(id: number, struck: Manifest, closed: Map<IncarnationId, number>) {
+    const { volume, checkpoints, archive } = this.dependencies;
+    await this.barrier.note();
+    if (archive.manifests.known.manifest.instant?.id !== id) return undefined;
+    const ends = new Map(closed);
+    // A replica that becomes a member after this listing has seen the instant before its first record.
+    const members = await membersOf(volume);
+    for (const each of new Set([...members, ...(await namesIn(volume, "journal")).filter(isIncarnationId)])) {
+      if (ends.has(each) || struck.journals[each]?.isOver) continue;
+      const { instant, at } = (await checkpoints.read(each)) ?? {};
+      if (instant?.id === id && at && at.sequence >= instant.sequence) ends.set(each, instant.sequence);
+      else if (await isClosed(volume, each)) return undefined;
+      else if (members.includes(each)) return new BarrierHeldError(each, "noted");
+    }
+    return ends;
+  }
+}
+
+/** Whether anything from after the instant is packed. Compaction avoids that, but only this check is relied on. */
+const hasPassed = ({ journals }: Manifest, struck: Manifest, ends: Ends): boolean =>
+  Object.entries(journals).some(
+    ([incarnation, { at }]) => at.sequence > (ends.get(incarnation) ?? struck.journals[incarnation]?.at.sequence ?? 0),
+  );

@@ -1,0 +1,72 @@
+import { BackupVersionError } from "../../errors/index.js";
+import { BlockVerifier } from "../../history/deltas/block-verifier.js";
+import type { DeltaBody } from "../../history/packs/pack.js";
+import { Layouts } from "../../history/store/layouts.js";
+import type { RevisionId } from "../../model/delta.js";
+import { RevisionRemovedError } from "../../read/query/removed.js";
+import { ContentCorruptError } from "../../storage/objects/store.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+import type { Finding } from "./finding.js";
+import { isUnreadable, type VerifyScope } from "./scope.js";
+
+/** What the checks of one verification share. */
+export interface VerifyContext extends VerifyScope {
+  readonly deltas: DeltaCheck;
+}
+
+/** Checks the revisions that borrow, since damage to a lender reaches them. */
+export class DeltaCheck {
+  /** Whether this run has asked the mirror for all damaged packs, any of which may hold a lender. */
+  hasFetchedBases = false;
+  private readonly unpacked: RevisionId[] = [];
+  private soundness: BlockVerifier;
+  private layouts: Layouts | undefined;
+
+  constructor(private readonly scope: VerifyScope) {
+    this.soundness = new BlockVerifier(scope.history.packs.fresh(), scope.read);
+  }
+
+  /** Drops what it has found, because a pack is back from the mirror. */
+  forget(): void {
+    this.soundness = new BlockVerifier(this.scope.history.packs.fresh(), this.scope.read);
+    this.layouts = undefined;
+  }
+
+  /** Whether all bytes of a packed revision are there, in whichever pack. */
+  async isWhole(body: DeltaBody): Promise<boolean> {
+    for (;;) {
+      this.layouts ??= new Layouts(this.scope.history.packs.fresh(), await this.scope.manifest());
+      const isSound = await this.layouts
+        .of(body)
+        .then((layout) => this.soundness.of(layout))
+        .catch((error: unknown) => (isUnreadable(error) ? false : Promise.reject(error)));
+      // Compaction or a repair may have replaced the pack of a lender (H6).
+      if (isSound || (await this.scope.manifest()).generation === this.layouts.manifest.generation) return isSound;
+      this.layouts = undefined;
+    }
+  }
+
+  /** Notes a revision in a journal. It is read when objects and packs have been repaired. */
+  defer(id: RevisionId): void {
+    this.unpacked.push(id);
+  }
+
+  async *deferred(): AsyncGenerator<Finding> {
+    const { revisions, store, read } = this.scope;
+    for (const { operation, path, revision } of this.unpacked.splice(0))
+      try {
+        const { record, content } = await revisions.find(path, revision);
+        if (record.operation === operation && content)
+          for await (const part of store.read(content)) await read(part.length);
+      } catch (error) {
+        if (error instanceof ContentCorruptError || isUnreadable(error))
+          yield { problem: "CORRUPT", path, revision, message: UNPACKED };
+        // The operation did not commit, or the check of its journal has reported the damage.
+        else if (!(error instanceof BackupVersionError || error instanceof RevisionRemovedError || isDamage(error)))
+          throw error;
+      }
+  }
+}
+
+const UNPACKED =
+  "The content shares bytes with an earlier revision that is damaged. Repair that one. Or verify again after the next compaction, which can then use a copy of this one.";

@@ -1,0 +1,72 @@
+import { LockLostError } from "../../errors/index.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { LockEntry, Owner } from "./entry.js";
+import type { GrantedLease } from "./granted-lease.js";
+import type { PathLease } from "./path-lease.js";
+import type { Waiter } from "./waiter.js";
+
+/** The `KeptTreeLease` that has lent a path. */
+interface ParentLease {
+  lastOperationOf(path: FilePath): OperationId | undefined;
+  noteOperation(path: FilePath, operation: OperationId | undefined): void;
+  canSublease(whole: GrantedLease): boolean;
+  takeBack(subleased: Sublease): void;
+}
+
+/** One path of the replica's lease on the whole volume, lent to one operation after the other. */
+export class Sublease implements PathLease {
+  user: Owner | undefined;
+  /** A lease on this path alone. A change that still runs gets it when the volume's lease has to go. */
+  own: GrantedLease | undefined;
+
+  constructor(
+    readonly path: FilePath,
+    private readonly whole: GrantedLease,
+    private readonly from: ParentLease,
+  ) {}
+
+  private get held(): GrantedLease {
+    return this.own ?? this.whole;
+  }
+
+  get entry(): LockEntry {
+    return this.held.entry;
+  }
+
+  /** Aborted with an error that names this path: the volume's own would not say which file is affected. */
+  get lost(): AbortSignal {
+    const { lost } = this.held;
+    return lost.aborted ? AbortSignal.abort(new LockLostError({ path: this.path })) : lost;
+  }
+
+  get remainingMs(): number {
+    return this.held.remainingMs;
+  }
+
+  get lastOperation(): OperationId | undefined {
+    return this.from.lastOperationOf(this.path);
+  }
+
+  set lastOperation(operation: OperationId | undefined) {
+    this.from.noteOperation(this.path, operation);
+  }
+
+  /** Never kept when unused, since lending the path again costs nothing. */
+  get mayBeKept(): boolean {
+    return false;
+  }
+
+  mayPassTo({ isShortLived }: Waiter): boolean {
+    return isShortLived && this.own === undefined && this.from.canSublease(this.whole);
+  }
+
+  async release(): Promise<boolean> {
+    this.from.takeBack(this);
+    return this.own === undefined || (await this.own.release());
+  }
+
+  leave(): Promise<void> {
+    throw new Error("a lease that was lent from the volume's cannot be handed to a client");
+  }
+}

@@ -1,0 +1,126 @@
+import { eachOf } from "../model/each.js";
+import { type MirrorDependencies, TRANSFERS_PARALLEL } from "./dependencies.js";
+import { holds, type Inventory, isOutOfReach } from "./reader.js";
+import { filesOf, type MirrorFile, type MirrorState } from "./state.js";
+import { MirrorFileDeniedError, MirrorStoreError, type StoredFile } from "./stores/store.js";
+
+/** How many files a round asks for when no caller waits. A larger state takes several rounds. */
+const CHECKED_MAX = 64;
+const CHECKS_PARALLEL = 8;
+
+/** Listings and single answers of one server differ in how exact their times are. */
+const secondOf = (file: StoredFile | undefined): number => Math.floor((file?.storedMs ?? 0) / 1_000);
+
+/** Such a file counts as missing, and so is sent again. */
+function ignoreDenied(error: unknown): undefined {
+  if (!(error instanceof MirrorFileDeniedError)) throw error;
+}
+
+/**
+ * What the shipper knows the mirror to have. No file of a mirror ever changes. So one that the store shows as changed, or
+ * for which no state vouches, counts only after it was read back.
+ */
+export class InventoryCache {
+  isListed = false;
+  private inventory: Inventory = new Map();
+  /** By key: the tag that a file had when it was sound. It outlasts `forget`. */
+  private readonly tags = new Map<string, string>();
+  /** By key: the number of the check that has last asked for a file. */
+  private asked = new Map<string, number>();
+  private checks = 0;
+
+  constructor(private readonly dependencies: MirrorDependencies) {}
+
+  forget(): void {
+    this.isListed = false;
+  }
+
+  /** Those of `files` that the mirror does not have as they were sent, as far as listing and checks have shown. */
+  async lackingOf(files: readonly MirrorFile[], signal: AbortSignal): Promise<MirrorFile[]> {
+    const { inventory } = this;
+    await eachOf(files, TRANSFERS_PARALLEL, async (file) => {
+      const found = inventory.get(file.key);
+      const read = async (): Promise<void> => {
+        for await (const _chunk of this.dependencies.reader.read(file, signal));
+      };
+      if (found && holds(inventory, file) && !found.isArchived && !(await this.isSound(found, read)))
+        inventory.delete(file.key);
+    });
+    return files.filter((file) => !holds(inventory, file));
+  }
+
+  archivedOf(state: MirrorState): string[] {
+    return filesOf(state).flatMap(({ key }) => (this.inventory.get(key)?.isArchived ? key : []));
+  }
+
+  /** Lists all files. `newest` has just been read, and vouches for those of its files that were stored before it. */
+  async list(newest: MirrorState | undefined, signal: AbortSignal): Promise<void> {
+    const { reader, store } = this.dependencies;
+    const inventory = await reader.inventory(signal);
+    for (const key of this.tags.keys()) if (!inventory.has(key)) this.tags.delete(key);
+    const own = newest && (await store.stat(newest.key, signal));
+    if (own?.tag) this.tags.set(own.key, own.tag);
+    for (const { key } of newest ? filesOf(newest) : []) {
+      const found = inventory.get(key);
+      const isTrusted = secondOf(found) <= secondOf(own) && !newest?.lost.includes(key);
+      if (found?.tag && isTrusted && !this.tags.has(key)) this.tags.set(key, found.tag);
+    }
+    this.inventory = inventory;
+    this.isListed = true;
+  }
+
+  /** Returns the keys of `state` that the mirror no longer has as they were put. Its own key may be one. */
+  async check(state: MirrorState, isThorough: boolean, signal: AbortSignal): Promise<string[]> {
+    const { inventory, dependencies } = this;
+    const { store, reader } = dependencies;
+    const files = filesOf(state);
+    await eachOf(this.dueOf(files, isThorough), CHECKS_PARALLEL, async ({ key }) => {
+      const known = inventory.get(key);
+      const found = await store.stat(key, signal).catch(ignoreDenied);
+      if (!found) return void inventory.delete(key);
+      // Some servers name the class of an object only in listings.
+      const staysArchived = known?.isArchived === true && secondOf(known) === secondOf(found);
+      inventory.set(key, staysArchived ? { ...found, isArchived: true } : found);
+    });
+    const lacking = await this.lackingOf(files, signal);
+    const own = await store.stat(state.key, signal).catch(ignoreDenied);
+    const isThere = own && !own.isArchived && (await this.isSound(own, () => reader.unseal(own.key, signal)));
+    const gone = lacking.map(({ key }) => key).filter((key) => !state.lost.includes(key));
+    return isThere ? gone : [...gone, state.key];
+  }
+
+  /** Call this after each put. Throws MirrorStoreError if the store does not show the file. */
+  async arrived(key: string, signal: AbortSignal): Promise<void> {
+    const { store } = this.dependencies;
+    const found = await store.stat(key, signal);
+    if (!found) throw new MirrorStoreError(store.url, "written", `it has taken ${key}, and does not have it`);
+    this.inventory.set(key, found);
+    if (found.tag) this.tags.set(key, found.tag);
+  }
+
+  /** The files that have waited longest for a check. */
+  private dueOf(files: readonly MirrorFile[], isThorough: boolean): MirrorFile[] {
+    const before = this.asked;
+    this.checks += 1;
+    this.asked = new Map(files.map(({ key }) => [key, before.get(key) ?? this.checks - 1]));
+    const due = files
+      .filter((file) => holds(this.inventory, file))
+      .sort((left, right) => this.asked.get(left.key)! - this.asked.get(right.key)!)
+      .slice(0, isThorough ? undefined : CHECKED_MAX);
+    for (const { key } of due) this.asked.set(key, this.checks);
+    return due;
+  }
+
+  /** Calls `read` only for a file whose tag is not the known one. */
+  private async isSound({ key, tag }: StoredFile, read: () => Promise<unknown>): Promise<boolean> {
+    if (!tag) return true;
+    try {
+      if (tag !== this.tags.get(key)) await read();
+    } catch (error) {
+      if (!isOutOfReach(error)) throw error;
+      return false;
+    }
+    this.tags.set(key, tag);
+    return true;
+  }
+}

@@ -1,0 +1,189 @@
+import { BlockKind } from "../../history/packs/block.js";
+import { isPackDamage } from "../../history/packs/failures.js";
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { Packs } from "../../history/packs/packs.js";
+import { eachOf } from "../../model/each.js";
+import { ancestorsOf, baseNameOf, type FilePath } from "../../model/path.js";
+import { incarnationOfChain } from "../../monitoring/audit/segment.js";
+import { removeTree } from "../../storage/protocol/names.js";
+import { historyOf } from "../../volume/history-root.js";
+import { succeeded } from "../../volume/volume.js";
+import { MirrorDamagedError } from "../blocks.js";
+import { isForeignObject, type MirrorReader } from "../reader.js";
+import { filesOf, type MirrorFile, type MirrorState } from "../state.js";
+import { MirrorFileMissingError, MirrorFileUnreadableError } from "../stores/store.js";
+import { markClosed } from "./first-manifest.js";
+import { makeHeads } from "./new-heads.js";
+import type { RebuildDirectory } from "./rebuild-directory.js";
+import { type RebuildProgress, type RebuildReport, sizeText } from "./report.js";
+import { RebuildRefusedError } from "./request.js";
+
+/** One connection to an object store is slow, and a few keep a disk busy. */
+const PARALLEL = 8;
+const DAMAGED = "rebuild/damaged";
+const markOf = (place: string): string => baseNameOf(place as FilePath);
+
+/** A file that has not come as it was sent. */
+interface FetchFailure {
+  readonly file: MirrorFile;
+  readonly what: string;
+}
+
+/** Copies files of a mirror below `.safefile/`. A file has its name only when all its bytes are durable. */
+export class RebuildFetcher {
+  constructor(
+    private readonly reader: MirrorReader,
+    private readonly workDir: RebuildDirectory,
+    private readonly report: RebuildReport,
+    private readonly allowIncomplete: boolean,
+  ) {}
+
+  /** Fetches what the volume lacks of `state`. Returns the losses that it has reported. */
+  async state(state: MirrorState): Promise<string[]> {
+    const { volume } = this.workDir;
+    const files = filesOf(state);
+    // An earlier run has marked what it found damaged, so that this one tries again.
+    const marked = new Set(await volume.list(volume.control(DAMAGED)));
+    await this.removeAllBut(new Set(files.flatMap(({ place }) => (marked.has(markOf(place)) ? [] : place))));
+    const lacking: MirrorFile[] = [];
+    for (const file of files) if (!(await volume.stat(volume.control(file.place)))) lacking.push(file);
+    const sizeBytes = bytesOf(lacking);
+    const freeBytes = (await historyOf(volume).space?.().capacity())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    if (freeBytes < sizeBytes)
+      throw new RebuildRefusedError(
+        `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Free some space, also for the live files.`,
+      );
+    const progress = this.report.begin("fetch", files.length, bytesOf(files));
+    Object.assign(progress, { done: files.length - lacking.length, doneBytes: bytesOf(files) - sizeBytes });
+    // The largest first, so that none is left to run alone at the end.
+    lacking.sort((left, right) => right.sizeBytes - left.sizeBytes);
+    const flaws: FetchFailure[] = [];
+    await eachOf(lacking, PARALLEL, (file) => this.file(file, progress, flaws));
+    // Only now: a pack's header is made again from those of the others.
+    const losses = await this.lossesOf(flaws);
+    for (const loss of losses) this.report.lose(loss);
+    return losses;
+  }
+
+  /** Says which flaws cost nothing, and returns what the others cost. */
+  private async lossesOf(flaws: readonly FetchFailure[]): Promise<string[]> {
+    const { volume } = this.workDir;
+    const packs = new Packs(volume, { keys: this.reader.keys }, () => undefined);
+    const tables = flaws.filter(({ file }) => isTable(file));
+    const losses: string[] = [];
+    for (const { file, what } of flaws.filter(({ file }) => !isTable(file))) {
+      if (file.isObject || !(await hasAllRevisions(packs, file)))
+        losses.push(`revisions: ${what}. \`safefile verify\` names them`);
+      else this.report.say(`${what}, but all its revisions read. Run \`safefile verify\`, which writes it anew`);
+    }
+    if (tables.length === 0 || losses.length === 0) {
+      for (const { what } of tables) this.report.say(`${what}. The packs have all that it has`);
+      return losses;
+    }
+    await makeHeads(packs);
+    const unnamed = "A file whose newest revision is lost may be missing without a line, or have an earlier content";
+    return [...losses, ...tables.map(({ what }) => `the list of some live files: ${what}. ${unnamed}`)];
+  }
+
+  /** Replaces a directory of the store by the small files that a state has for it. */
+  async replace(directory: "captures" | "incidents", files: MirrorState["schedules"]): Promise<void> {
+    const { volume } = this.workDir;
+    await removeTree(volume, directory);
+    for (const { place, text } of files) {
+      await this.makeParents(place);
+      await volume.createWith(volume.control(place), text, false);
+    }
+  }
+
+  /** The whole trail, also the entries after the state: they tell what was lost, and who did what before the loss. */
+  async auditTrail(): Promise<void> {
+    const { volume } = this.workDir;
+    const chains = new Set<string>();
+    await removeTree(volume, "audit");
+    const progress = this.report.begin("audit");
+    const onSkipped = (place: string, why: Error): void => {
+      if (why instanceof MirrorFileUnreadableError && !isForeignObject(why) && !this.allowIncomplete) throw why;
+      this.report.lose(`the end of ${place}: ${why.message}`);
+    };
+    for await (const { place, bytes } of this.reader.auditSegments(onSkipped)) {
+      chains.add(incarnationOfChain(place.split("/")[1]!));
+      progress.doneBytes += bytes.length;
+      await this.makeParents(place);
+      await using handle = await volume.create(volume.control(place));
+      await handle.write(bytes, 0);
+    }
+    await markClosed(volume, chains);
+  }
+
+  /** An earlier run may have fetched another state. */
+  private async removeAllBut(places: ReadonlySet<string>): Promise<void> {
+    const { volume } = this.workDir;
+    const list = async (name: string) =>
+      ((await volume.list(volume.control(name))) ?? []).map((each) => `${name}/${each}`);
+    for (const directory of [PACKS_DIRECTORY, ...(await list("objects"))])
+      for (const name of await list(directory)) if (!places.has(name)) await volume.unlink(volume.control(name));
+  }
+
+  private async file(file: MirrorFile, progress: RebuildProgress, flaws: FetchFailure[]): Promise<void> {
+    const { workDir } = this;
+    let countedBytes = 0;
+    const onBytes = (sizeBytes: number): void => {
+      countedBytes += sizeBytes;
+      progress.doneBytes += sizeBytes;
+    };
+    try {
+      await this.reader.fetch(file, workDir.volume, workDir.draft(), { onBytes });
+    } catch (error) {
+      const isDamaged = error instanceof MirrorDamagedError;
+      const isAway = error instanceof MirrorFileMissingError || error instanceof MirrorFileUnreadableError;
+      // A pack of a whole state is missing only if that state has expired since. The next run chooses again.
+      if (!isDamaged && !(isAway && (this.allowIncomplete || isTable(file)))) throw error;
+      const what = "why" in error ? error.why : `${file.key} is ${isDamaged ? "damaged" : "missing"}`;
+      flaws.push({ file, what: `${what} in the mirror` });
+      if (isDamaged && file.place.startsWith(PACKS_DIRECTORY)) await this.asItIs(file);
+    }
+    progress.done += 1;
+    progress.doneBytes += file.sizeBytes - countedBytes;
+  }
+
+  /** Each block of a pack has a digest of its own, so the sound ones of a damaged pack are still of use. */
+  private async asItIs({ key, place }: MirrorFile): Promise<void> {
+    const { volume } = this.workDir;
+    const draft = volume.control(this.workDir.draft());
+    {
+      await using handle = await volume.create(draft);
+      let position = 0;
+      for await (const bytes of this.reader.store.get(key)) {
+        await handle.write(bytes, position);
+        position += bytes.length;
+      }
+      await handle.sync();
+    }
+    await succeeded(volume.makeDirectory(volume.control(DAMAGED)), ["EEXIST"]);
+    await succeeded(volume.createWith(volume.control(`${DAMAGED}/${markOf(place)}`), "", true), ["EEXIST"]);
+    await volume.rename(draft, volume.control(place));
+  }
+
+  private async makeParents(place: string): Promise<void> {
+    const { volume } = this.workDir;
+    for (const directory of ancestorsOf(place).reverse())
+      await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
+  }
+}
+
+const isTable = ({ name }: MirrorFile): boolean => name.endsWith(".heads");
+
+/** Header, directory, trailer and a block of revisions are made again from the rest of a pack (docs/internals/damage.md). */
+async function hasAllRevisions(packs: Packs, file: MirrorFile): Promise<boolean> {
+  try {
+    const opened = await packs.file(file);
+    for (const block of opened.blocksOf(BlockKind.revisions)) await opened.read(block);
+    for (const block of opened.blocksOf(BlockKind.contents)) await opened.check(block);
+    return true;
+  } catch (error) {
+    if (!isPackDamage(error)) throw error;
+    return false;
+  }
+}
+
+const bytesOf = (files: readonly MirrorFile[]): number => files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

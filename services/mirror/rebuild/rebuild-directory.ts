@@ -1,0 +1,288 @@
+import { ulid } from "ulid";
+import { z } from "zod";
+import type { Manifest } from "../../history/manifest/manifest.js";
+import { assertUnused } from "../../history/pairing.js";
+import { featuresOf } from "../../old-formats/features.js";
+import {
+  checkFormat,
+  createFormat,
+  formatLeft,
+  HISTORY_ROOT,
+  isUnfinished,
+  parseFormat,
+  REBUILDING,
+  REBUILDING_IN_PLACE,
+  SPREAD_STAGING,
+  wasServed,
+  writeFormat,
+} from "../../storage/protocol/format.js";
+import { FOUND } from "../../storage/protocol/found.js";
+import { replaceHistoryMark } from "../../storage/protocol/history-mark.js";
+import { removeTree } from "../../storage/protocol/names.js";
+import { makeDirectories, missingDirectories } from "../../storage/recovery/directories.js";
+import { lockFile, makeTarget, namesInTarget } from "../../volume/fill/target.js";
+import { openRoots } from "../../volume/history-directory.js";
+import { inEachRoot, inHistory } from "../../volume/history-root.js";
+import type { VolumeKind } from "../../volume/kind.js";
+import { PosixVolume } from "../../volume/posix.js";
+import { CONTROL } from "../../volume/root.js";
+import { readWhole } from "../../volume/stale-names.js";
+import { closeToOthers } from "../../volume/store-copy.js";
+import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { setAside } from "./in-place.js";
+import { RebuildRefusedError } from "./request.js";
+import { assertMayTake, assertSameRoots, setHistoryAside } from "./second-root.js";
+
+const DIRECTORY = "rebuild";
+const NOTE = `${DIRECTORY}/note`;
+/** Has an `OldStore`, and gets the second name once that store is set aside. */
+const CLEARING = `${DIRECTORY}/clearing`;
+const CLEARED = `${DIRECTORY}/cleared`;
+
+/** Where a rebuild in place keeps the old store, and which lost changes that has named. */
+const OldStore = z.object({ aside: z.string(), losses: z.array(z.string()), keepsHistory: z.boolean().optional() });
+
+export interface Site {
+  readonly directory: string;
+  readonly volumeKind: "auto" | VolumeKind;
+  readonly historyRoot?: string | undefined;
+}
+
+/** What a rebuild in place needs to take a directory. */
+export interface InPlaceTakeover {
+  readonly volumeId: string;
+  /** Returns the lost changes that the old store names. Throws RebuildRefusedError if that store has to stay. */
+  inspect(volume: Volume): Promise<string[]>;
+}
+
+const RebuildCheckpoint = z.object({
+  /** `optionsOf` the request. */
+  options: z.string(),
+  /** Up to when the state has everything. */
+  timeMs: z.number(),
+  schedules: z.number(),
+  /** What was lost in choosing and fetching the state. */
+  losses: z.array(z.string()),
+  /** The packs whose live files are durable, each with how many of them lack their owner. */
+  written: z.record(z.string(), z.number()),
+  /** In place: the directory had live entries, so none is written. */
+  keepsFiles: z.boolean().optional(),
+});
+/** How far a rebuild has come. It is first written when a state is fetched, before any live entry is made. */
+export type RebuildCheckpoint = z.infer<typeof RebuildCheckpoint>;
+
+const USE_ANOTHER = "Rebuild into an empty directory, or move this one aside. --in-place brings a lost store back.";
+
+/**
+ * The directory of a rebuild, which no replica serves and no other rebuild uses meanwhile.
+ *
+ *     empty        or missing
+ *       ↓          `open` locks `rebuild/lock`, and writes a `format` with the feature `rebuilding`
+ *     rebuilding   replicas, `recover` and `repair` refuse it. After a kill, `open` finds it so again
+ *       ↓          `finish` syncs the file system, and drops the feature
+ *     a volume     with an id of its own, so that it meets neither the index nor the mirror of the old one
+ *
+ * `openInPlace` begins with any directory, keeps the old id, and has the feature `rebuilding-in-place`.
+ */
+export class RebuildDirectory implements AsyncDisposable {
+  private drafts = 0;
+
+  private constructor(
+    readonly volume: Volume,
+    private readonly lock: AsyncDisposable,
+  ) {}
+
+  /** Whether a rebuild has begun in `directory`. Changes nothing. Throws RebuildRefusedError if it holds anything else. */
+  static async hasBegun(directory: string, kind: "auto" | VolumeKind): Promise<boolean> {
+    const names = (await namesInTarget(directory).catch(refuseDirectory)) ?? [];
+    if (names.includes(CONTROL)) {
+      const volume = await PosixVolume.open(directory, kind, () => undefined);
+      try {
+        if (await isRebuilding(volume)) return true;
+      } finally {
+        await volume.close();
+      }
+    }
+    const other = names.find((name) => name !== CONTROL);
+    if (other === undefined) return false;
+    throw new RebuildRefusedError(`It is not empty: it holds ${JSON.stringify(other)}. ${USE_ANOTHER}`);
+  }
+
+  /** Whether a rebuild in place has begun in `directory`. Changes nothing. */
+  static async hasBegunInPlace(directory: string, kind: "auto" | VolumeKind): Promise<boolean> {
+    if (!(await namesInTarget(directory).catch(refuseDirectory))?.includes(CONTROL)) return false;
+    const volume = await PosixVolume.open(directory, kind, () => undefined);
+    return await isInPlace(volume).finally(() => volume.close());
+  }
+
+  /** Call `hasBegun` first. */
+  static open(site: Site): Promise<RebuildDirectory> {
+    return RebuildDirectory.take(site, async (volume, lock) => {
+      if (volume.roots && !(await formatLeft(volume))) await assertUnused(volume.roots, true);
+      else await assertSameRoots(volume);
+      await createFormat(volume, 3, [REBUILDING]);
+      // A replica may have been first, or another rebuild may have ended.
+      await isRebuilding(volume);
+      await lock();
+      await isRebuilding(volume);
+    });
+  }
+
+  /** Without `takeover`, it goes on with the rebuild that has begun. With `keepsHistory`, the history root stays. */
+  static openInPlace(site: Site, takeover?: InPlaceTakeover, keepsHistory = false): Promise<RebuildDirectory> {
+    return RebuildDirectory.take(site, async (volume, lock) => {
+      await lock();
+      if (!(await isInPlace(volume))) {
+        if (!takeover) throw new RebuildRefusedError("Another rebuild has just ended there.");
+        await assertMayTake(volume, takeover.volumeId);
+        const old = { keepsHistory, aside: `${FOUND}/${ulid()}.store`, losses: await takeover.inspect(volume) };
+        // The reserve holds no data, and its space may be needed.
+        for (const name of [NOTE, CLEARING, CLEARED, ...inEachRoot(volume, "reserve")]) await removeTree(volume, name);
+        await volume.createWith(volume.control(CLEARING), JSON.stringify(old), true);
+        await volume.syncAll();
+        const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), REBUILDING_IN_PLACE];
+        if (volume.roots) {
+          await replaceHistoryMark(volume.roots, { volumeId: takeover.volumeId });
+          features.push(HISTORY_ROOT);
+        }
+        await writeFormat(volume, { volumeId: takeover.volumeId, version: 3, features });
+      }
+      const old = await readOldStore(volume, CLEARING);
+      await assertSameRoots(volume);
+      if (((old ?? (await readOldStore(volume, CLEARED)))?.keepsHistory ?? false) !== keepsHistory)
+        throw new RebuildRefusedError(
+          `A rebuild ${keepsHistory ? "with" : "without"} --from has begun there. Repeat that one.`,
+        );
+      if (!old) return;
+      await setAside(volume.roots?.tree ?? volume, old.aside, ["format", DIRECTORY]);
+      if (volume.roots && !keepsHistory) await setHistoryAside(volume.roots, old.aside);
+      await volume.rename(volume.control(CLEARING), volume.control(CLEARED));
+      await volume.syncDirectory(volume.control(DIRECTORY));
+    });
+  }
+
+  /** `claim` calls `lock`, and leaves a `format` that keeps replicas out. */
+  private static async take(
+    site: Site,
+    claim: (volume: Volume, lock: () => Promise<void>) => Promise<void>,
+  ): Promise<RebuildDirectory> {
+    await makeTarget(site.directory).catch(refuseDirectory);
+    // A failed flush also rejects its call, which ends the rebuild.
+    const volume = await openRoots({ ...site, volumeRoot: site.directory });
+    let lock: AsyncDisposable | undefined;
+    try {
+      await claim(volume, async () => {
+        await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
+        lock = await lockFile(volume.control(`${DIRECTORY}/lock`));
+        if (!lock) throw new RebuildRefusedError("Another rebuild is at work there. Wait for it, or end it.");
+      });
+      if (volume.roots) {
+        await closeToOthers(volume.roots.history);
+        await makeDirectories(volume.roots.history, [DIRECTORY]);
+      }
+      for (const directory of inEachRoot(volume, DIRECTORY))
+        for (const name of (await volume.list(volume.control(directory))) ?? [])
+          if (name.startsWith("draft.")) await removeTree(volume, `${directory}/${name}`);
+      await makeDirectories(volume, await missingDirectories(volume, await formatOf(volume)));
+      return new RebuildDirectory(volume, lock!);
+    } catch (error) {
+      await lock?.[Symbol.asyncDispose]();
+      await volume.close();
+      throw error;
+    }
+  }
+
+  /** A name for a file of the history that is not complete yet. */
+  draft(): string {
+    return inHistory(this.volume, this.draftInTree());
+  }
+
+  private draftInTree(): string {
+    return `${DIRECTORY}/draft.${++this.drafts}`;
+  }
+
+  /** Undefined unless the rebuild is in place. */
+  oldStore() {
+    return readOldStore(this.volume, CLEARED);
+  }
+
+  async readNote(): Promise<RebuildCheckpoint | undefined> {
+    const name = this.volume.control(NOTE);
+    const stat = await this.volume.stat(name);
+    return (
+      stat &&
+      RebuildCheckpoint.parse(JSON.parse(Buffer.from(await this.volume.readPiece(name, stat.sizeBytes, 0)).toString()))
+    );
+  }
+
+  /** What the note says must be durable. */
+  async writeNote(note: RebuildCheckpoint): Promise<void> {
+    const { volume } = this;
+    const draft = volume.control(this.draftInTree());
+    await volume.createWith(draft, JSON.stringify(note), true);
+    await volume.rename(draft, volume.control(NOTE));
+    for (const directory of [DIRECTORY, "."]) await volume.syncDirectory(volume.control(directory));
+  }
+
+  /** `manifest` is the one that counts, and says whether the history needs a feature. */
+  async finish(manifest: Manifest): Promise<void> {
+    const { volume } = this;
+    await volume.syncAll();
+    const format = await formatOf(volume);
+    const features = format.features.filter((each) => each !== REBUILDING && each !== REBUILDING_IN_PLACE);
+    features.push(...featuresOf(manifest));
+    await writeFormat(volume, { ...format, features });
+  }
+
+  /** What a kill leaves of `rebuild/` on a finished volume is never read. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { volume } = this;
+    // First, because NFS keeps an open file under a hidden name.
+    await this.lock[Symbol.asyncDispose]();
+    const format = await formatOf(volume).catch(() => undefined);
+    if (format && !isUnfinished(format))
+      for (const directory of inEachRoot(volume, DIRECTORY)) await removeTree(volume, directory).catch(() => undefined);
+    await volume.close();
+  }
+}
+
+const formatOf = async (volume: Volume) => parseFormat((await volume.readSmall(volume.control("format"))) ?? "");
+
+async function readOldStore(volume: Volume, name: string) {
+  const bytes = await readWhole(volume, volume.control(name));
+  return bytes && OldStore.parse(JSON.parse(bytes.toString()));
+}
+
+/** Throws RebuildRefusedError for an unfinished rebuild that is not in place, and FormatError for a newer version. */
+async function isInPlace(volume: Volume): Promise<boolean> {
+  const format = await formatLeft(volume);
+  if (format?.features.includes(REBUILDING_IN_PLACE)) return true;
+  if (format?.features.includes(REBUILDING))
+    throw new RebuildRefusedError("A rebuild without --in-place has begun there. Repeat that one.");
+  if (format) checkFormat(JSON.stringify(format));
+  return false;
+}
+
+/** False for a `.safefile` that was never used. Throws RebuildRefusedError for a volume. */
+async function isRebuilding(volume: Volume): Promise<boolean> {
+  if (!(await wasServed(volume))) return false;
+  const format = await formatOf(volume).catch(() => undefined);
+  if (format?.features.includes(REBUILDING)) return true;
+  if (format?.features.includes(REBUILDING_IN_PLACE))
+    throw new RebuildRefusedError("A rebuild with --in-place has begun there. Repeat that one.");
+  throw new RebuildRefusedError(
+    `It holds a volume, which replicas may be serving. If only files are gone, \`safefile restore\` brings them back from its own history. ${USE_ANOTHER}`,
+  );
+}
+
+const PROBLEMS: Readonly<Record<string, string>> = {
+  ENOENT: "The directory above it does not exist. Create or mount that first.",
+  ENOTDIR: "It is not a directory.",
+  EACCES: "This user may not read or make it.",
+  EROFS: "Its file system is read-only.",
+};
+
+function refuseDirectory(error: unknown): never {
+  const problem = PROBLEMS[codeOf(error) ?? ""];
+  throw problem ? new RebuildRefusedError(problem) : error;
+}

@@ -1,0 +1,62 @@
+import type { Redis } from "ioredis";
+import { type RedisFailure, type RedisServer, redisFailure } from "../errors/index.js";
+
+/** How long a failure is not reported again: a server that is away fails many times a second. */
+const REPORTED_MS = 10_000;
+/** Least time between two reconnects, since a failover takes seconds. */
+const RECONNECT_MS = 1_000;
+
+/**
+ * Translates the errors of one connection to Redis, and reports them. An error of `ioredis` contains the command with
+ * all its arguments, passwords included, so none of them may get past this class (I15).
+ */
+export class RedisErrors {
+  /** Why the connection itself failed. It explains the failures of commands. */
+  private last: RedisFailure | undefined;
+  private readonly reportedMs = new Map<string, number>();
+
+  constructor(
+    private readonly server: RedisServer,
+    client: Redis,
+    private readonly onError: (error: Error) => void,
+  ) {
+    client.on("error", (error) => {
+      this.last = redisFailure(server, error);
+      this.reportFailure(this.last);
+    });
+    client.on("ready", () => {
+      this.last = undefined;
+    });
+  }
+
+  /** Translates the error of a command. */
+  of(error: unknown): RedisFailure {
+    const failure = redisFailure(this.server, error);
+    if (failure.code === "CLOSED" && this.last) return this.last;
+    // The client then reconnects, and commands that fail meanwhile fail for this reason.
+    if (failure.code === "READONLY" || failure.code === "MOVED") this.last = failure;
+    return failure;
+  }
+
+  /** Reports a failure, if the same has not been reported shortly before. */
+  reportFailure(failure: RedisFailure): void {
+    const nowMs = performance.now();
+    if (nowMs - (this.reportedMs.get(failure.code) ?? Number.NEGATIVE_INFINITY) < REPORTED_MS) return;
+    this.reportedMs.set(failure.code, nowMs);
+    this.onError(failure);
+  }
+}
+
+/**
+ * Makes a client reconnect when its server has become a replica, or has given the keys to another node: pass it as `reconnectOnError`. After a failover the
+ * address leads to the new primary, but an open connection still leads to the old one.
+ */
+export function reconnectToPrimary(): (error: Error) => boolean {
+  let lastMs = Number.NEGATIVE_INFINITY;
+  return ({ message }) => {
+    if (!/(^|[ :-])(READONLY|MASTERDOWN|MOVED) /.test(message) || performance.now() - lastMs < RECONNECT_MS)
+      return false;
+    lastMs = performance.now();
+    return true;
+  };
+}

@@ -1,0 +1,69 @@
+import type { Config } from "../config/config.js";
+import { pause } from "../model/waiting.js";
+import { Incarnation } from "../storage/protocol/incarnation.js";
+import { Closing } from "../storage/recovery/closing.js";
+import { refusalIn } from "../storage/recovery/unfinished.js";
+import { thisHost } from "../volume/process.js";
+import type { Volume } from "../volume/volume.js";
+import { readPackKeys } from "./pack-keys.js";
+import { openStorage } from "./storage.js";
+
+type Storage = Awaited<ReturnType<typeof openStorage>>;
+
+/** The incarnation of a command that works on a volume without Redis, and then ends: `recover`, and `repair`. */
+export class OfflineSession {
+  private opened: Promise<Storage> | undefined;
+
+  private constructor(
+    private readonly volume: Volume,
+    private readonly config: Config,
+    readonly incarnation: Incarnation,
+    private readonly fail: (reason: unknown) => void,
+  ) {}
+
+  /** Runs `work` with a heartbeat. If that fails with an open journal, the next replica ends the incarnation. */
+  static async run<T>(volume: Volume, config: Config, work: (session: OfflineSession) => Promise<T>): Promise<T> {
+    const { promise: failed, reject: fail } = Promise.withResolvers<never>();
+    failed.catch(() => undefined);
+    const session = new OfflineSession(volume, config, await Incarnation.begin(volume, thisHost(volume.bootId)), fail);
+    const ended = new AbortController();
+    const beats = session.beat(ended.signal).catch(fail);
+    try {
+      const result = await Promise.race([failed, work(session)]);
+      const storage = await session.opened;
+      await storage?.checkpointer.stop("final");
+      await storage?.writer.close();
+      ended.abort();
+      await beats;
+      await new Closing(volume, storage?.batons).closeOwn(session.incarnation.id);
+      return result;
+    } catch (error) {
+      if (!session.opened) await new Closing(volume, undefined).closeOwn(session.incarnation.id).catch(() => false);
+      throw error;
+    } finally {
+      ended.abort();
+    }
+  }
+
+  /** Opens journals, history and batons at the first call. */
+  storage(): Promise<Storage> {
+    const { volume, config, incarnation, fail } = this;
+    this.opened ??= readPackKeys(config).then((keys) =>
+      openStorage(volume, incarnation, config, { packs: { keys }, onJournalFailed: fail, onCheckpointFailed: fail }),
+    );
+    return this.opened;
+  }
+
+  /** Shows that this incarnation lives. Replicas end an incarnation that is silent for too long. */
+  private async beat(ended: AbortSignal): Promise<void> {
+    while (!ended.aborted) {
+      // On a full volume there is no heartbeat before the recovery has made room.
+      const isAlive = await this.incarnation.beat().catch((error: unknown) => {
+        if (!refusalIn(error)) throw error;
+        return true;
+      });
+      if (!isAlive) throw new Error("another replica declared this process dead, and continues its work");
+      await pause(this.config.heartbeatMs, ended);
+    }
+  }
+}

@@ -1,0 +1,141 @@
+import { leftBytesOf } from "../../capture/engine/space.js";
+import { byText } from "../../model/event-loop.js";
+import type { FilePath } from "../../model/path.js";
+import { type Items, repeatable } from "../../model/sequences.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
+import { blank, type Drop, isFileState, type Step } from "../step.js";
+import { type Cost, recordBytesOf } from "./cost.js";
+import type { TargetDisk } from "./disks.js";
+import { Forecast } from "./forecast.js";
+import { fits } from "./refusal.js";
+
+/** What may be written between a dry run and its job, beside the plan itself. */
+const SPARE_BYTES = 1024 * 1024;
+/** So many single files may each spare a run of surer ones. */
+const ROUNDS_MAX = 4;
+
+type SpareOf = (disk: TargetDisk) => number;
+
+/** A drop, with its place among the candidates. */
+type Candidate = Pick<Drop, "signs" | "savedBytes"> & { readonly at: number };
+/** Says which candidates are dropped. */
+type Chosen = (candidate: Candidate) => boolean;
+
+/** The candidates that go with the step of their path: its live file, and its newest revision. */
+interface Replaced {
+  readonly live?: Candidate;
+  readonly newest?: Candidate;
+}
+
+export const ALL: Chosen = () => true;
+const DAMAGED: Chosen = ({ signs }) => signs > 0;
+
+/**
+ * Chooses what `--make-room` drops, by a binary search over the list of candidates. Each step is joined with its
+ * candidates once, so that a probe is a pass over two lists and looks nothing up. Changes nothing.
+ */
+export class DropChoice {
+  private readonly steps: SpillList<Replaced & { readonly cost: Cost }>;
+  /** The revisions that can go before the first step. */
+  private readonly older: SpillList<Candidate>;
+  private count = 0;
+  private spareBytes = SPARE_BYTES;
+
+  private constructor(
+    private readonly disks: readonly TargetDisk[],
+    private readonly spill: Spill,
+    private readonly candidates: Items<Drop>,
+    private readonly stop: AbortSignal,
+  ) {
+    this.steps = spill.list();
+    this.older = spill.list();
+  }
+
+  static async of(
+    disks: readonly TargetDisk[],
+    spill: Spill,
+    costs: Items<Cost>,
+    candidates: Items<Drop>,
+    stop: AbortSignal,
+  ) {
+    const choice = new DropChoice(disks, spill, candidates, stop);
+    using sorted = spill.list<[FilePath, Replaced]>(([one], [other]) => byText(one, other));
+    for await (const { path, revision, isNewest, signs, savedBytes } of candidates) {
+      const candidate = { at: choice.count++, signs, savedBytes };
+      if (revision === 0) await sorted.push([path, { live: candidate }]);
+      else if (isNewest) await sorted.push([path, { newest: candidate }]);
+      else await choice.older.push(candidate);
+    }
+    using byPath = spill.map<FilePath, Replaced>();
+    for await (const [path, replaced] of sorted) await byPath.update(path, (other) => ({ ...other, ...replaced }));
+    for await (const cost of costs) {
+      choice.spareBytes += recordBytesOf(cost.step);
+      await choice.steps.push({ cost, ...(cost.step.change && (await byPath.delete(cost.step.path))) });
+    }
+    return choice;
+  }
+
+  /** The first candidates that make the restore fit; all if they are too few. */
+  async choose(): Promise<Chosen> {
+    const { spareBytes } = this;
+    // Damaged files do not get the space without which captures stop. Any other file does.
+    if (fits((await this.forecast(DAMAGED)).space()))
+      return (await this.fewest(DAMAGED, ({ capacity }) => spareBytes + leftBytesOf(capacity))) ?? DAMAGED;
+    return (await this.fewest(ALL, () => spareBytes)) ?? (await this.fewest(ALL, () => 0)) ?? ALL;
+  }
+
+  async *dropsOf(chosen: Chosen): AsyncGenerator<Drop> {
+    let at = 0;
+    for await (const drop of this.candidates) if (chosen({ ...drop, at: at++ })) yield drop;
+  }
+
+  /** One rename replaces a dropped file. It is deleted beforehand only if nothing else fits. */
+  async forecast(chosen: Chosen, spareOf?: SpareOf): Promise<Forecast> {
+    const { disks, spill } = this;
+    this.stop.throwIfAborted();
+    let olderBytes = 0;
+    for await (const each of this.older) if (chosen(each)) olderBytes += each.savedBytes;
+    const costsWith = (stagedBytesMax: number) => repeatable(() => this.without(chosen, stagedBytesMax));
+    const atomic = await Forecast.of(disks, spill, costsWith(Number.POSITIVE_INFINITY), olderBytes);
+    if (fits(atomic.space(spareOf))) return atomic;
+    const freeBytes = Math.min(...disks.map(({ capacity }) => capacity.freeBytes));
+    return await Forecast.of(disks, spill, costsWith(freeBytes / 2), olderBytes);
+  }
+
+  private async fewest(among: Chosen, spareOf: SpareOf): Promise<Chosen | undefined> {
+    const needed: number[] = [];
+    const first = (count: number) => (each: Candidate) => among(each) && (each.at < count || needed.includes(each.at));
+    const suffices = async (count: number) => fits((await this.forecast(first(count), spareOf)).space(spareOf));
+    let { count } = this;
+    if (!(await suffices(count))) return undefined;
+    for (let round = 0; round < ROUNDS_MAX && count > 0; round++) {
+      for (let low = (await suffices(count - 1)) ? 0 : count; low < count; ) {
+        const middle = (low + count) >> 1;
+        if (await suffices(middle)) count = middle;
+        else low = middle + 1;
+      }
+      // The last one has to go. If it is large, some before it can stay.
+      if (count > 0) needed.push(--count);
+    }
+    return first(count);
+  }
+
+  /** A dropped file is deleted beforehand if what replaces it is larger than `stagedBytesMax`. */
+  private async *without(chosen: Chosen, stagedBytesMax: number): AsyncGenerator<Cost> {
+    for await (const { cost: whole, live, newest } of this.steps) {
+      const erased = newest && chosen(newest) ? newest.savedBytes : 0;
+      const discards = live !== undefined && chosen(live);
+      const { path, change, seen } = whole.step;
+      const cost = { ...whole, erased, ...(discards && { kept: 0, step: { ...whole.step, discards } }) };
+      // Only a transaction can discard a file, and it makes no hard links.
+      const goesFirst = cost.written > stagedBytesMax || (discards && change?.hardLink?.of);
+      if ((erased === 0 && !discards) || !goesFirst || cost.kept > 0 || !isFileState(seen)) {
+        yield cost;
+        continue;
+      }
+      const deletion: Step = { ...blank, path, type: "file", action: "DELETED", seen, change: { kind: "DELETE" } };
+      yield { ...cost, written: 0, isAhead: true, step: { ...deletion, serves: path, discards } };
+      yield { ...whole, freed: 0, kept: 0, step: { ...whole.step, seen: "" } };
+    }
+  }
+}

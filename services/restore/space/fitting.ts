@@ -1,0 +1,148 @@
+import { BATCH } from "../../model/batches.js";
+import { batchesOf, eachOf } from "../../model/each.js";
+import { filterInSlices, mapInSlices } from "../../model/event-loop.js";
+import type { FilePath } from "../../model/path.js";
+import { type Items, repeatable, runsOf } from "../../model/sequences.js";
+import type { Spill, SpillList } from "../../volume/spill/spill.js";
+import { restorePointOf } from "../admission.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import type { RestoreJob } from "../job.js";
+import { type Drop, isFileState, type Step } from "../step.js";
+import { orderIn, phaseOf } from "../transactions.js";
+import { Candidates } from "./candidates.js";
+import { ALL, DropChoice } from "./choice.js";
+import { type Cost, costOf } from "./cost.js";
+import { TargetDisk } from "./disks.js";
+import { Forecast } from "./forecast.js";
+import { fits, type RestoreSpace } from "./refusal.js";
+import { Samples } from "./samples.js";
+
+/** The costs of so many steps are found side by side. */
+const WINDOW = 1_000;
+
+export interface Fitted {
+  /** Undefined where it cannot be told. */
+  readonly room?: RestoreSpace;
+  /** The steps in the order and the transactions for a tight volume. Undefined where space is ample. */
+  readonly batches?: Items<Step>;
+  readonly drops?: Items<Drop>;
+}
+
+/** Fits a plan into the free space (docs/internals/restore-space.md). Changes no file and no revision. */
+export class Fitting {
+  constructor(
+    private readonly dependencies: RestoreDependencies,
+    private readonly job: RestoreJob,
+    private readonly spill: Spill,
+    private readonly stop: AbortSignal,
+  ) {}
+
+  /** `listed` is what a dry run has said that it drops. Its job drops that, or nothing. */
+  async run(steps: Items<Step>, stepless: Items<FilePath>, listed?: Items<Drop>): Promise<Fitted> {
+    const { dependencies, job, spill, stop } = this;
+    const { archive, makeRoom, dryRun } = job.request;
+    if (makeRoom && !dryRun) await dependencies.history.upgrade(stop);
+    const disksNow = () => TargetDisk.all(dependencies, spill.fileBytes);
+    const disks = archive || !(await dependencies.large.isReady()) ? [] : await disksNow();
+    if (disks.length === 0) return {};
+    const rough = this.inWindows(steps, (some) => this.costsOf(some));
+    const first = await Forecast.of(disks, spill, rough);
+    if (first.isAmple) return { room: first.space() };
+    using sorted = await byPath(
+      spill,
+      this.inWindows(rough, (some) => this.withLinks(some)),
+    );
+    const bySizes = await Forecast.of(disks, spill, sorted);
+    // Neither samples nor drops change the number of inodes.
+    if (fits(bySizes.space()) || bySizes.space().inodes) return await fitted(bySizes);
+    using costs = await spill.listOf(this.inWindows(sorted, (some) => this.refined(some)));
+    sorted[Symbol.dispose]();
+    const keeping = await Forecast.of(await disksNow(), spill, costs);
+    if (!makeRoom || fits(keeping.space())) return await fitted(keeping);
+    const point = await restorePointOf(dependencies, job.request, job.createTimeMs);
+    const candidates = listed ?? (await new Candidates(dependencies, job, point, spill, stop).among(costs, stepless));
+    const choice = await DropChoice.of(await disksNow(), spill, costs, candidates, stop);
+    costs[Symbol.dispose]();
+    const chosen = listed ? ALL : await choice.choose();
+    const { room, batches } = await fitted(await choice.forecast(chosen));
+    if (!batches) return { room };
+    if (!dryRun) await this.readSourcesOfDeleted(batches);
+    return { room, batches, drops: repeatable(() => choice.dropsOf(chosen)) };
+  }
+
+  private inWindows<Item>(items: Items<Item>, costsOf: (some: readonly Item[]) => Promise<Cost[]>): Items<Cost> {
+    const { stop } = this;
+    return repeatable(async function* () {
+      for await (const some of batchesOf(items, WINDOW)) {
+        stop.throwIfAborted();
+        yield* await costsOf(some);
+      }
+    });
+  }
+
+  private async costsOf(steps: readonly Step[]): Promise<Cost[]> {
+    const sizes = new Map<Step, number | undefined>();
+    const unsized = await filterInSlices(
+      steps,
+      ({ change, seen, liveBytes }) => change && isFileState(seen) && liveBytes === undefined,
+    );
+    await eachOf(unsized, BATCH, async (step) => {
+      // The step itself meets a path that cannot be reached.
+      sizes.set(step, (await this.dependencies.volume.peek(step.path).catch(() => undefined))?.sizeBytes);
+    });
+    // The forecast must not tell about a file that the caller may only write.
+    const isShown = ({ path }: Step) =>
+      this.job.request.target === undefined || this.dependencies.rights.allows(this.job, "read", path);
+    return await mapInSlices(steps, (step) =>
+      costOf(step, isFileState(step.seen) && isShown(step) ? (step.liveBytes ?? sizes.get(step) ?? 0) : 0),
+    );
+  }
+
+  private async withLinks(rough: readonly Cost[]): Promise<Cost[]> {
+    const costs = [...rough];
+    await eachOf(rough, BATCH, async (cost, at) => {
+      this.stop.throwIfAborted();
+      if (!cost.step.change || cost.freed === 0) return;
+      const stat = await this.dependencies.volume.peek(cost.step.path).catch(() => undefined);
+      if (stat && stat.links > 1) costs[at] = { ...cost, linked: { inode: stat.inode, links: stat.links } };
+    });
+    return costs;
+  }
+
+  private async refined(rough: readonly Cost[]): Promise<Cost[]> {
+    const samples = new Samples(this.dependencies);
+    const costs = [...rough];
+    await eachOf(rough, this.dependencies.limits.restoreParallel, async (cost, at) => {
+      this.stop.throwIfAborted();
+      costs[at] = await samples.refined(cost);
+    });
+    return costs;
+  }
+
+  /** A file is deleted ahead of its replacement only if that reads back. Throws for damage in the store. */
+  private async readSourcesOfDeleted(steps: Items<Step>): Promise<void> {
+    const { revisions, store } = this.dependencies;
+    using deleted = await this.spill.setOf(steps, ({ path, serves }) => (serves === path ? [path] : []));
+    for await (const { path, change, sourceRevision } of steps) {
+      if (!change?.operation || !(await deleted.has(path))) continue;
+      const { content } = await revisions.find(change.from ?? path, sourceRevision);
+      for await (const _ of content ? store.read(content) : []) this.stop.throwIfAborted();
+    }
+  }
+}
+
+async function fitted(forecast: Forecast): Promise<Fitted> {
+  const room = forecast.space();
+  return fits(room) ? { room, batches: await forecast.batches() } : { room };
+}
+
+/** Sorts the new entries of each phase, so that a directory comes right before its files. */
+async function byPath(spill: Spill, costs: Items<Cost>): Promise<SpillList<Cost>> {
+  const sorted = spill.list<Cost>();
+  for await (const [phase, all] of runsOf(costs, ({ step }) => phaseOf(step))) {
+    const order = orderIn(phase);
+    using own = await spill.listOf(all, order && ((one, other) => order(one.step, other.step)));
+    await sorted.pushAll(own);
+  }
+  return sorted;
+}

@@ -1,0 +1,140 @@
+import { BATCH } from "../../model/batches.js";
+import { batchesOf, eachOf } from "../../model/each.js";
+import { byText } from "../../model/event-loop.js";
+import { type Items, mapped } from "../../model/sequences.js";
+import { gapAt } from "../../storage/journal/packed.js";
+import type { Spill, SpillMap } from "../../volume/spill/spill.js";
+import type { RestoreDependencies } from "../dependencies.js";
+import { type RestoreRecorder, UNLOGGED_MAX } from "../recorder.js";
+import type { Drop, Step } from "../step.js";
+import type { Placed } from "../transactions.js";
+import { STORED_DROPS_MAX } from "./candidates.js";
+import { TargetDisk } from "./disks.js";
+
+/** A batch begins at once while it finds this much beside its files. */
+const SPARE_BYTES = 1024 * 1024;
+/** The baton and the journal record of a step that runs by itself, until the next compaction. */
+const SINGLE_BYTES = 16 * 1024;
+
+/** It begins with the path, so that the drops of neighbouring steps are neighbours. */
+const keyOf = ({ path, revision }: Pick<Drop, "path" | "revision">): string => `${path}\0${revision}`;
+
+/** Frees space between the batches of a restore on a tight volume, and logs what `--make-room` has dropped. */
+export class Reclaiming {
+  /** The drops of the plan that the log lacks: of live files, and of revisions. */
+  private readonly live: SpillMap<string, Drop>;
+  private readonly stored: SpillMap<string, Drop>;
+
+  constructor(
+    private readonly dependencies: RestoreDependencies,
+    private readonly recorder: RestoreRecorder,
+    private readonly spill: Spill,
+    private readonly stop: AbortSignal,
+  ) {
+    this.live = spill.map();
+    this.stored = spill.map();
+  }
+
+  async expect(drops: Items<Drop>): Promise<void> {
+    // A dry run logs them in the order of the plan, so their number says which are left.
+    if (this.recorder.job.request.dryRun) return;
+    using sorted = await this.spill.listOf(drops, (one, other) => byText(one.path, other.path));
+    for await (const drop of sorted) await this.pendingOf(drop).set(keyOf(drop), drop);
+  }
+
+  /** For what an earlier runner has logged. */
+  async skip(drops: readonly Drop[] = []): Promise<void> {
+    for (const drop of drops) await this.pendingOf(drop).delete(keyOf(drop));
+  }
+
+  /** Call this for each step with `discards` that has ended. */
+  async noteDiscarded({ path, action }: Step): Promise<void> {
+    if (action === "RESTORED" || action === "DELETED") await this.note({ path, revision: 0 });
+  }
+
+  /** Logs the revisions that are gone, also those whose runner was killed before it could. */
+  async noteErased(): Promise<void> {
+    for await (const part of this.storedParts()) await this.noteErasedOf(part);
+  }
+
+  /** For a dry run. */
+  async noteAll(drops: Items<Drop>): Promise<void> {
+    const { recorder } = this;
+    await recorder.flushDrops();
+    let logged = recorder.progress.contentsDropped ?? 0;
+    for await (const drop of drops) {
+      if (logged-- <= 0) recorder.addDrop(drop);
+      await recorder.flushDrops(UNLOGGED_MAX);
+    }
+  }
+
+  /**
+   * Frees what it can if a transaction of `steps` would not fit. If that is too little, the steps fail by themselves.
+   */
+  async before(steps: readonly Step[]): Promise<void> {
+    const neededBytes = steps.reduce((sum, { roomBytes = 0 }) => sum + roomBytes, 0);
+    if (neededBytes > 0) await this.free(neededBytes);
+  }
+
+  /** Cuts steps that run by themselves into batches that fit. Each stores its file twice until a compaction. */
+  async *batchesOf(wave: readonly Placed[]): AsyncGenerator<readonly Placed[]> {
+    if (wave[0]?.[1].roomBytes === undefined) return yield wave;
+    const bytesAt = (at: number) => 2 * (wave[at]![1].roomBytes ?? 0) + SINGLE_BYTES;
+    for (let from = 0, to = 0; from < wave.length; from = to) {
+      let leftBytes = (await this.free(bytesAt(from))) / 2;
+      do leftBytes -= bytesAt(to++);
+      while (to < wave.length && bytesAt(to) <= leftBytes);
+      yield wave.slice(from, to);
+    }
+  }
+
+  /** Removes the dropped revisions from the store, but for those that are still the newest of their paths. */
+  async erase(): Promise<void> {
+    const { history, rights } = this.dependencies;
+    const { job } = this.recorder;
+    for await (const part of this.storedParts()) {
+      rights.demand(job, "administer", "");
+      await history.dropping(job.id, this.stop, (drops) => drops.erase(part)).finally(() => this.noteErasedOf(part));
+    }
+  }
+
+  /** Returns what is free afterwards. */
+  private async free(neededBytes: number): Promise<number> {
+    const { dependencies, stop } = this;
+    const { history, volume, warn } = dependencies;
+    const freeBytes = async () =>
+      Math.min(...(await TargetDisk.all(dependencies)).map(({ capacity }) => capacity.freeBytes));
+    for (const way of [() => history.compact({ isQuick: true, signal: stop }), () => this.erase()]) {
+      const found = await freeBytes();
+      if (found >= neededBytes + SPARE_BYTES) return found;
+      await way().catch((error: unknown) => {
+        stop.throwIfAborted();
+        warn("a restore could not free space", this.recorder.job.id, error);
+      });
+      // ext4 and XFS hand out freed blocks only after their next commit.
+      await volume.syncAll();
+    }
+    return await freeBytes();
+  }
+
+  private storedParts(): AsyncIterable<Drop[]> {
+    const drops = mapped(this.stored, ([, drop]) => drop);
+    return batchesOf(drops, STORED_DROPS_MAX);
+  }
+
+  private async noteErasedOf(part: readonly Drop[]): Promise<void> {
+    await eachOf(part, BATCH, async (drop) => {
+      if (gapAt(await this.dependencies.heads.gapsOf(drop.path), drop.revision)) await this.note(drop);
+    });
+    await this.recorder.flushDrops(UNLOGGED_MAX);
+  }
+
+  private pendingOf({ revision }: Pick<Drop, "revision">): SpillMap<string, Drop> {
+    return revision === 0 ? this.live : this.stored;
+  }
+
+  private async note(which: Pick<Drop, "path" | "revision">): Promise<void> {
+    const drop = await this.pendingOf(which).delete(keyOf(which));
+    if (drop) this.recorder.addDrop(drop);
+  }
+}

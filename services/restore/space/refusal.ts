@@ -1,0 +1,50 @@
+import { VolumeFullError } from "../../errors/index.js";
+import { namingFailedRoot } from "../../errors/volume.js";
+import { sizeText } from "../../model/size-text.js";
+import type { RestoreRequest } from "../request.js";
+
+/** What a plan needs of the disk that has the least to spare. */
+export interface RestoreSpace {
+  /** The most that it takes at any moment. */
+  readonly neededBytes: number;
+  readonly freeBytes: number;
+  /** What the replaced files take as new revisions. */
+  readonly keptBytes: number;
+  /** That disk holds only the history. */
+  readonly isHistoryRoot?: true;
+  /** Set if the disk of the tree has too few inodes. */
+  readonly inodes?: { readonly needed: number; readonly free: number };
+}
+
+export const fits = ({ neededBytes, freeBytes, inodes }: RestoreSpace): boolean => neededBytes <= freeBytes && !inodes;
+
+/** The refusal of a job that does not fit. Without `space`, the volume is too full even for its plan. */
+export function noSpaceForRestore(
+  { makeRoom, undo, archive, target }: RestoreRequest,
+  space?: RestoreSpace,
+  cause?: unknown,
+): VolumeFullError {
+  if (space?.inodes) {
+    const { needed, free } = space.inodes;
+    const what = `The job needs ${needed} free inodes, and the volume has ${free}.`;
+    return new VolumeFullError(undefined, what, {}, `free ${needed - free} inodes and try again`);
+  }
+  const mayMakeRoom = !makeRoom && !undo && !archive && target === undefined;
+  const dropping = ", or restore with --make-room, which drops what other programs wrote after the point";
+  const metadata: Record<string, string> = mayMakeRoom ? { remedy: "make_room" } : {};
+  const adviceFor = (amount: string) => `free ${amount} and try again${mayMakeRoom ? dropping : ""}`;
+  if (!space)
+    return new VolumeFullError(
+      undefined,
+      namingFailedRoot("The volume is full.", cause),
+      metadata,
+      adviceFor("some space"),
+    );
+  const { neededBytes, freeBytes, keptBytes } = space;
+  const what = [
+    `The job needs ${sizeText(neededBytes)} of free space${makeRoom ? " even after all that it may drop" : ""},`,
+    `and the ${space.isHistoryRoot ? "history root" : "volume"} has ${sizeText(freeBytes)}.`,
+    ...(keptBytes > 0 ? [`Keeping the files that it replaces takes ${sizeText(keptBytes)}.`] : []),
+  ];
+  return new VolumeFullError(undefined, what.join(" "), metadata, adviceFor(sizeText(neededBytes - freeBytes)));
+}

@@ -1,0 +1,82 @@
+import { hasEntries } from "../../../model/acl.js";
+import type { OperationId } from "../../../model/operation.js";
+import { type FilePath, parentOf } from "../../../model/path.js";
+import { Format2Batons } from "../../../old-formats/format-2-batons.js";
+import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
+import { type Baton, isFinished } from "../baton.js";
+import { BatonFiles, type Warming } from "../baton-files.js";
+import { type Entered, type EnterJob, type PathProbe, takesPrefill, type Unseen } from "./jobs.js";
+
+/** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
+export const LIKELY_MODE = 0o644;
+
+/** Stages, takes the batons, looks at the live paths and writes the prefills. It ends at a baton whose owner is at work. */
+export async function enter<File extends DiskFile, Live extends DiskLive>(
+  disk: Disk<File, Live>,
+  job: EnterJob,
+): Promise<Entered<File, Live>> {
+  const entered: Entered<File, Live> = { files: [], batons: [], probes: [] };
+  try {
+    // Staged before a baton is taken: a rival stops the operation by renaming that name (I3).
+    if (job.directory !== undefined) await disk.makeDirectory(disk.control(job.directory));
+    for (const [name, , isFile] of job.parts) {
+      if (!isFile) await disk.makeDirectory(disk.control(name));
+      entered.files.push(isFile ? await disk.create(disk.control(name), LIKELY_MODE) : undefined);
+    }
+    for (const known of job.batons) {
+      const taken = await take(disk, job.operation, known);
+      if (!taken) return entered;
+      entered.batons.push(taken);
+    }
+  } catch (error) {
+    return { ...entered, error };
+  }
+  await probeAndFill(disk, job, entered);
+  return entered;
+}
+
+async function probeAndFill(
+  disk: Disk,
+  { directory, parts }: EnterJob,
+  entered: Entered<DiskFile, DiskLive>,
+): Promise<void> {
+  const { files, probes } = entered;
+  // On a network volume a look may come from a cache, so the stage `backup` needs the name to look again.
+  const holdsNames = directory === undefined || disk.kind === "network";
+  try {
+    for (const [, path, , prefill] of parts) {
+      const file = files[probes.length];
+      const { live, stat } = holdsNames ? await disk.find(path) : { live: undefined, stat: await disk.peek(path) };
+      const probe: PathProbe<DiskLive> = { live, stat, isChangeable: false, inheritsNothing: false, filled: undefined };
+      probes.push(probe);
+      if (!holdsNames) {
+        await disk.dryRun(path, file ? "in" : "out");
+        probe.isChangeable = true;
+      }
+      if (!prefill || !file) continue;
+      const parent = stat ? undefined : await disk.rights(parentOf(path) as FilePath);
+      probe.inheritsNothing = parent !== undefined && !parent.setgid && !hasEntries(parent.defaultAcl);
+      if (takesPrefill(probe)) probe.filled = await file.fill(prefill.bytes, prefill);
+    }
+    if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
+  } catch {
+    // A repeated request must still get its first outcome (I5). The stage that needs the call makes it again.
+  }
+}
+
+/** Undefined where a rival is at work, which the operation has to resolve. */
+async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Promise<Baton | undefined> {
+  const batons = new BatonFiles(disk);
+  const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
+  if (guessed) return guessed;
+  // On a network volume the owner has most often kept the baton, so a listing here would be a trip for nothing.
+  if (disk.kind === "network") return undefined;
+  const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
+  if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);
+  const cold = "cold" in known ? known.cold : undefined;
+  const warming: Warming | undefined = cold && {
+    blankId: () => `${owner}.0`,
+    headNow: async () => ((await disk.stat(disk.control(cold.witness))) ? cold : undefined),
+  };
+  return await batons.take(known.hash, warming, claim);
+}

@@ -1,0 +1,65 @@
+/** The lane's end on the volume's thread. `thread-fast-path.ts` is the other one. */
+import { workerData } from "node:worker_threads";
+import { packInspected, packStat } from "../../../volume/stat.js";
+import { releaseSync } from "../../../volume/sync-calls.js";
+import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
+import { DurabilityError } from "../../../volume/volume.js";
+import { enter } from "./enter.js";
+import type { EnterJob, Prefill, PublishJob } from "./jobs.js";
+import { publish } from "./publish.js";
+import type { SentEntered, SentError, SentLive, SentPrefill, SentPublished } from "./wire.js";
+
+const prefillOf = ([slot, sizeBytes, mode, mtimeNs, uid, gid]: SentPrefill): Prefill => ({
+  bytes: typeof slot === "number" ? new Uint8Array(workerData as SharedArrayBuffer, slot, sizeBytes) : slot,
+  mode,
+  mtimeNs,
+  owner: uid === undefined || gid === undefined ? undefined : { uid, gid },
+});
+
+function sentError(error: unknown): SentError | undefined {
+  if (error === undefined) return undefined;
+  const losesData = error instanceof DurabilityError;
+  const { code = "EIO", message } = (losesData ? error.cause : error) as NodeJS.ErrnoException;
+  return [code, message, losesData];
+}
+
+export const JOBS = {
+  async enter(root: number, control: number, job: EnterJob<SentPrefill>): Promise<SentEntered> {
+    const parts = job.parts.map(
+      ([name, path, isFile, prefill]) => [name, path, isFile, prefill && prefillOf(prefill)] as const,
+    );
+    using disk = new SyncDisk(root, control);
+    const { files, batons, probes, isStillStaged = false, error } = await enter(disk, { ...job, parts });
+    return [
+      files.map((file) => file?.fd),
+      batons.map(({ epoch, last }) => [epoch, last]),
+      probes.map(({ live, stat, isChangeable, inheritsNothing, filled }) => [
+        live?.directory,
+        stat && packStat(stat),
+        isChangeable,
+        inheritsNothing,
+        filled && packInspected(filled),
+      ]),
+      isStillStaged,
+      sentError(error),
+    ];
+  },
+
+  async publish(root: number, control: number, sent: PublishJob<number, SentLive>): Promise<SentPublished> {
+    const files = sent.files.map((fd) => new SyncFile(fd));
+    const target =
+      sent.target.by === "directory" ? sent.target : { by: sent.target.by, live: new SyncLive(...sent.target.live) };
+    using disk = new SyncDisk(root, control);
+    let { reached, stats, error } = await publish(disk, { ...sent, files, target });
+    if (reached === "finished") {
+      if (target.by !== "directory") releaseSync(target.live.directory);
+      for (const file of files)
+        try {
+          file.close();
+        } catch (failure) {
+          error = failure;
+        }
+    }
+    return [reached, stats.map(packStat), sentError(error)];
+  },
+};

@@ -1,0 +1,53 @@
+import { computeDelta } from "../history/deltas/computed-delta.js";
+import { PackedDeltaBases } from "../history/deltas/delta-base.js";
+import { PendingDelta } from "../history/deltas/pending-delta.js";
+import { WHOLE_BYTES_MAX } from "../history/packs/chunker.js";
+import type { AddedBody } from "../history/packs/writer.js";
+import type { Archive } from "../history/store/archive.js";
+import { Layouts } from "../history/store/layouts.js";
+import type { Bytes, NewPack } from "../history/writers/new-pack.js";
+import type { Content } from "../model/content.js";
+import type { RevisionId } from "../model/delta.js";
+import type { HeadEntry } from "../storage/journal/packed.js";
+import { digested } from "../storage/objects/store.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
+
+/** Whether a content of this size is compared with the head that it replaces. */
+export const canBeDeltaBase = (head: HeadEntry | undefined, sizeBytes: number): boolean =>
+  head?.type === "file" && Math.min(head.sizeBytes, sizeBytes) > WHOLE_BYTES_MAX;
+
+/** Packs the large contents of a transaction as loans from the heads that they replace, where they have much of those. */
+export class HeadDeltas {
+  private readonly deltaBases: PackedDeltaBases;
+
+  constructor(
+    private readonly archive: Archive,
+    /** Gets each lender that is no head. */
+    private readonly uncertain: RevisionId[],
+  ) {
+    this.deltaBases = new PackedDeltaBases(archive);
+  }
+
+  /** Undefined for a content that has to be stored whole. */
+  async add(
+    pack: NewPack,
+    id: RevisionId,
+    head: HeadEntry | undefined,
+    content: Content,
+    read: Bytes,
+  ): Promise<AddedBody | undefined> {
+    if (!head || !canBeDeltaBase(head, content.sizeBytes)) return undefined;
+    const { archive } = this;
+    const { operation, path, revision } = head;
+    const deltaBase = await this.deltaBases.open({ operation, path, revision }).catch(ignoreDamage);
+    const found = deltaBase && (await computeDelta(deltaBase, content, () => digested(read(), content, path)));
+    if (!found) return undefined;
+    const pendingDelta = await archive
+      .withManifestRetry((manifest) => PendingDelta.of(new Layouts(archive.packs, manifest), found.delta))
+      .catch(ignoreDamage);
+    const added = pendingDelta?.isWhole && (await pendingDelta.addTo(pack, id, content, found.own));
+    if (!added || added instanceof Error) return undefined;
+    if (pendingDelta.ancestor) this.uncertain.push(pendingDelta.ancestor);
+    return added;
+  }
+}

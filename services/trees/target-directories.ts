@@ -1,0 +1,157 @@
+import { AlreadyExistsError } from "../errors/index.js";
+import type { ObservedEntry, PlanWriter } from "../history/claims/work-dir.js";
+import { type DirectoryRights, hasEntries, NO_ACL, withMode } from "../model/acl.js";
+import { hasDirectoryRights, lacksAttributes, recordsAllOf, sameDirectoryRights } from "../model/file-metadata.js";
+import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { NO_XATTRS } from "../model/xattrs.js";
+import { peekAnew } from "../read/query/tree.js";
+import { OldNames } from "../volume/scan/old-names.js";
+import { volumeUser } from "../volume/user.js";
+import { NotPlainError, type Stat, type Volume } from "../volume/volume.js";
+import { FilePermissions, isUnowned } from "../write/pipeline/rights.js";
+import type { TreeIntents } from "./intents.js";
+import { pathLimitError } from "./loads.js";
+
+/** A directory as it will be after the transaction. */
+export interface TargetDirectory {
+  /** Its name below `.safefile/` if it is new; undefined if it exists. */
+  readonly staged: string | undefined;
+  readonly mode: number;
+  readonly rights: DirectoryRights;
+}
+
+/** Where a transaction puts its names. One that only validates has none. */
+export interface WorkDir {
+  readonly home: string;
+  readonly plan: PlanWriter;
+  readonly sparesNew: boolean;
+  nextName(): number;
+}
+
+/** The service must be able to fill a staged directory, rename it, and remove it. */
+const OWN_BITS = 0o700;
+
+/**
+ * Finds and makes the directories of a transaction. A new directory is staged with all that is in it, so one rename
+ * publishes the whole tree.
+ */
+export class TargetDirectories {
+  readonly permissions: FilePermissions;
+  /** The directories whose rights are set when they are published. */
+  readonly late: [path: FilePath, mode: number, rights: DirectoryRights][] = [];
+  /** The paths that could not get their owner or group. */
+  readonly unowned = new Set<FilePath>();
+  /** These two are as in `Receipt`. */
+  readonly stripped = new Set<FilePath>();
+  modesWidened = 0;
+  private readonly known = new Map<string, Promise<TargetDirectory>>();
+  readonly oldNames: OldNames;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly intents: TreeIntents,
+    private readonly workDir: WorkDir | undefined,
+  ) {
+    this.oldNames = new OldNames(volume);
+    const rights = async (directory: string) => (await this.of(directory)).rights;
+    this.permissions = new FilePermissions(Object.create(volume, { rights: { value: rights } }));
+  }
+
+  /** "" is the root. Missing parents are made. */
+  of(directory: string): Promise<TargetDirectory> {
+    let targetDir = this.known.get(directory);
+    if (!targetDir) {
+      if (this.known.size > TREE_PATHS_MAX) throw pathLimitError("operations");
+      targetDir = this.find(directory as FilePath);
+      this.known.set(directory, targetDir);
+    }
+    return targetDir;
+  }
+
+  /** The staged name for a new entry at `path`, which replaces what was `seen` there. */
+  async nameFor(path: FilePath, seen: ObservedEntry): Promise<string> {
+    const { staged } = await this.of(parentOf(path));
+    if (staged !== undefined) return `${staged}/${baseNameOf(path)}`;
+    if (!this.workDir) return "";
+    const name = this.workDir.nextName();
+    await this.workDir.plan.add("put", [path, name, seen === "" && this.workDir.sparesNew ? "free" : seen]);
+    return `${this.workDir.home}/put/${name}`;
+  }
+
+  private async find(path: FilePath): Promise<TargetDirectory> {
+    const { volume } = this;
+    if (path === "") return { staged: undefined, mode: 0, rights: (await volume.rights(path)) as DirectoryRights };
+    const parent = await this.of(parentOf(path));
+    const intent = this.intents.at(path);
+    const found = parent.staged === undefined ? await peekAnew(volume, path) : undefined;
+    const stat = found && (await this.oldNames.drop(path)) ? undefined : found;
+    const rights = stat?.type === "directory" && (await volume.rights(path));
+    if (stat && rights) return this.kept(path, stat, rights, intent, parent);
+    if (stat && stat.type !== "directory" && !intent?.replacesType)
+      throw intent
+        ? new AlreadyExistsError({ path })
+        : new NotPlainError(path, stat.type === "symlink" ? "symlink" : "not-a-directory");
+    if (parent.staged === undefined) await volume.dryRun(path, "in");
+    return await this.make(path, intent, parent);
+  }
+
+  private kept(
+    path: FilePath,
+    stat: Stat,
+    found: DirectoryRights,
+    intent: TreeIntent | undefined,
+    parent: TargetDirectory,
+  ): TargetDirectory {
+    const mode = intent?.mode ?? stat.mode;
+    const wanted = intent?.rights ?? found;
+    const rights = { ...wanted, owner: intent?.owner ?? wanted.owner, acl: withMode(wanted.acl, mode) };
+    if (mode !== stat.mode || !hasDirectoryRights(found, rights)) this.late.push([path, mode, rights]);
+    return { staged: undefined, mode, rights: shared(rights, parent) };
+  }
+
+  private async make(
+    path: FilePath,
+    intent: TreeIntent | undefined,
+    parent: TargetDirectory,
+  ): Promise<TargetDirectory> {
+    const { volume } = this;
+    const given = intent?.rights ?? (intent?.like && (await volume.rights(intent.like)));
+    const made = await this.permissions.ofDirectory({
+      ...intent,
+      path,
+      mode: intent?.mode,
+      rights: given,
+      like: undefined,
+    });
+    let { mode } = made;
+    let rights = { ...made.rights, owner: intent?.owner ?? made.rights.owner };
+    const staged = await this.nameFor(path, "");
+    if (!this.workDir) return { staged, mode, rights };
+    const name = volume.control(staged);
+    await volume.makeDirectory(name, mode | OWN_BITS);
+    if (parent.rights.setgid || !hasDirectoryRights(plainRights(), rights)) {
+      // The kernel would hand a default ACL on to files that bring their own rights.
+      const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
+      const { mode: bits, rights: got } = await this.permissions.setOnStaged(name, mode | OWN_BITS, first, !!given);
+      if (isUnowned(rights.owner, got.owner)) this.unowned.add(path);
+      if (lacksAttributes(got, first)) this.stripped.add(path);
+      mode &= bits;
+      rights = { ...got, acl: withMode(got.acl, mode), defaultAcl: rights.defaultAcl };
+    }
+    if ((mode & OWN_BITS) !== OWN_BITS || hasEntries(rights.defaultAcl)) this.late.push([path, mode, rights]);
+    return { staged, mode, rights: shared(rights, parent) };
+  }
+}
+
+const plainRights = (): DirectoryRights => ({
+  owner: volumeUser(),
+  setgid: false,
+  acl: NO_ACL,
+  defaultAcl: NO_ACL,
+  systemXattrs: NO_XATTRS,
+});
+
+/** Most directories have the rights of their parent, and one object then serves them all (I14). */
+const shared = (rights: DirectoryRights, parent: TargetDirectory): DirectoryRights =>
+  sameDirectoryRights(rights, parent.rights) && recordsAllOf(rights, parent.rights) ? parent.rights : rights;

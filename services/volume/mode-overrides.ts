@@ -1,0 +1,269 @@
+/**
+ * Changes names in the read-only directories of the service's user as their owner would: it lifts the mode, makes the
+ * call, and lowers the mode again (docs/internals/read-only-directories.md). Only a call that was refused gets here.
+ */
+import { randomUUID } from "node:crypto";
+import fs, { constants } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { meaningOf } from "../errors/errno.js";
+import { eachOf } from "../model/each.js";
+import { Serial } from "../model/serial.js";
+import { keepsSetgid } from "./capabilities.js";
+import { askServer, assertWritable } from "./native.js";
+import { isOverridden, MARKS, OWNER_WRITES } from "./overridden-mode.js";
+import { fsync, pool } from "./pool.js";
+import { stallDetector } from "./stall-detector.js";
+import { volumeUser } from "./user.js";
+import { codeOf, ignoreNotPlain, succeeded, unless, type Volume } from "./volume.js";
+
+/** The control directory of the notes. */
+export const LIFTED = "lifted";
+/** Another replica may lower the mode between the lift and the call, and a cache may show its lift for a second more. */
+const ATTEMPTS_MAX = 50;
+const PAUSE_MS_MAX = 100;
+/** A living replica removes its notes within seconds. */
+const ABANDONED_MS = 60_000;
+const PARALLEL = 4;
+const BITS = 0o7777;
+const OWNER_SEARCHES = 0o100;
+/** The directory is no longer where its note says, or belongs to another user by now. */
+const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "ESTALE", "EACCES", "EPERM"];
+
+/** Where a directory is: a live path, or a control name behind a slash. */
+export type DirectoryPath = string;
+
+/** A directory that a call must be allowed to write. One that the call renames has two places, the old one first. */
+export interface Needed {
+  readonly fd: number;
+  readonly places: readonly DirectoryPath[];
+}
+
+/** What another replica needs to lower a mode. */
+interface Note {
+  readonly places: readonly DirectoryPath[];
+  readonly mode: number;
+  readonly lifted: number;
+}
+
+/** The calls of this process that work in one directory. The last one lowers the mode. */
+interface Users {
+  count: number;
+  /** Lifts, lowerings and new rights follow each other. */
+  readonly turns: Serial;
+  /** Set if this process has lifted it. */
+  note?: Note | undefined;
+}
+
+const statOf = promisify(fs.stat);
+const pathOf = (fd: number): string => `/proc/self/fd/${fd}`;
+
+async function modeAndOwnerOf(fd: number): Promise<{ inode: bigint; mode: number; uid: number; gid: number }> {
+  await askServer(`${pathOf(fd)}/.`);
+  const { ino, mode, uid, gid } = await stallDetector.watch(statOf(pathOf(fd), { bigint: true }));
+  return { inode: ino, mode: Number(mode), uid: Number(uid), gid: Number(gid) };
+}
+
+/** Whether only a mode that this process can lift, and lower again unchanged, keeps it from writing the directory. */
+export async function canOverrideMode(fd: number, isEntered = true): Promise<boolean> {
+  const { mode, uid, gid } = await modeAndOwnerOf(fd);
+  if (uid !== volumeUser().uid || (isEntered && !(mode & OWNER_SEARCHES))) return false;
+  return isOverridden(mode) || (!(mode & OWNER_WRITES) && keepsSetgid({ mode, gid }));
+}
+
+export class ModeOverrides {
+  private readonly users = new Map<bigint, Users>();
+  /** The notes of this process, by their text. One serves all lifts of a directory until `restoreModes` removes it. */
+  private readonly notes = new Map<string, { name: string; written: Promise<void>; uses: number }>();
+  /** When `restoreModes` first saw the notes of others. */
+  private seenMs = new Map<string, number>();
+  private marks: number | undefined;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly open: (directoryPath: DirectoryPath) => Promise<number>,
+  ) {}
+
+  /** Repeats a call that has failed with `refusal`, while the `needed` directories are writable. */
+  async repeat(refusal: unknown, needed: readonly Needed[], call: () => Promise<void>): Promise<void> {
+    const closed: Needed[] = [];
+    for (const each of needed) {
+      // In this order, since another replica may lift or lower the mode between the two.
+      if (await canOverrideMode(each.fd, each.places.length === 1)) closed.push(each);
+      else if (!(await succeeded(assertWritable(pathOf(each.fd)), ["EACCES"]))) throw refusal;
+    }
+    // A person or a restore may have made it writable since the refusal.
+    if (closed.length === 0) return await call();
+    for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+      {
+        await using overridden = new AsyncDisposableStack();
+        for (const each of closed) await this.makeWritable(each, overridden);
+        if (await succeeded(call(), ["EACCES"])) return;
+      }
+      await sleep(Math.random() * Math.min(PAUSE_MS_MAX, 2 ** attempt));
+    }
+    throw refusal;
+  }
+
+  /** Runs `call`, which sets the mode of a directory, between the lifts and lowerings of this process. */
+  async between(fd: number, call: () => Promise<void>): Promise<void> {
+    const users = this.users.size > 0 ? this.users.get((await modeAndOwnerOf(fd)).inode) : undefined;
+    await (users ? users.turns.run(call) : call());
+  }
+
+  private async makeWritable({ fd, places }: Needed, until: AsyncDisposableStack): Promise<void> {
+    const { inode } = await modeAndOwnerOf(fd);
+    const users = this.users.get(inode) ?? { count: 0, turns: new Serial() };
+    this.users.set(inode, users);
+    users.count += 1;
+    until.defer(() =>
+      users.turns.run(async () => {
+        if (--users.count > 0) return;
+        // The call's outcome stands. The note stays, and `restoreModes` tries again.
+        await this.lowerOwn(fd, users).catch(() => undefined);
+        if (users.count === 0) this.users.delete(inode);
+      }),
+    );
+    await users.turns.run(async () => {
+      const mode = (await modeAndOwnerOf(fd)).mode & BITS;
+      if (mode & OWNER_WRITES) return;
+      const note = { places, mode, lifted: mode | OWNER_WRITES | (await this.usableMarks()) };
+      await this.write(note);
+      if (users.note) this.release(users.note);
+      users.note = note;
+      // The note has taken a flush, which is long enough for another program to set a mode.
+      if (((await modeAndOwnerOf(fd)).mode & BITS) === mode) await pool.chmod(pathOf(fd), note.lifted);
+    });
+  }
+
+  private async lowerOwn(fd: number, users: Users): Promise<void> {
+    const { note } = users;
+    users.note = undefined;
+    if (note) await lower(fd, note).finally(() => this.release(note));
+  }
+
+  private release(note: Note): void {
+    const own = this.notes.get(JSON.stringify(note));
+    if (own) own.uses -= 1;
+  }
+
+  /** MARKS, unless the file system drops them, or a sandbox forbids the setuid bit. */
+  private async usableMarks(): Promise<number> {
+    if (this.marks !== undefined) return this.marks;
+    const { volume } = this;
+    const probe = volume.control(`${LIFTED}/${randomUUID()}`);
+    try {
+      await succeeded(volume.makeDirectory(volume.control(LIFTED)), ["EEXIST"]);
+      await volume.syncDirectory(volume.control("."));
+      await volume.makeDirectory(probe);
+    } catch (error) {
+      ignoreFull(error);
+      return this.marks ?? MARKS;
+    }
+    const isSet = await succeeded(pool.chmod(probe.at, MARKS | 0o700), ["EPERM", "EINVAL", "ENOTSUP"]);
+    this.marks = isSet && isOverridden((await stallDetector.watch(statOf(probe.at))).mode) ? MARKS : 0;
+    await succeeded(volume.removeDirectory(probe), ["ENOENT"]);
+    return this.marks;
+  }
+
+  /** Makes a note durable. A full volume takes none, and deletions must work there all the same (I20). */
+  private async write(note: Note): Promise<void> {
+    const text = JSON.stringify(note);
+    let own = this.notes.get(text);
+    if (!own) {
+      const name = randomUUID();
+      own = { name, written: this.create(name, text).catch(ignoreFull), uses: 0 };
+      this.notes.set(text, own);
+    }
+    own.uses += 1;
+    await own.written.catch((error: unknown) => {
+      this.notes.delete(text);
+      throw error;
+    });
+  }
+
+  private async create(name: string, text: string): Promise<void> {
+    const { volume } = this;
+    await succeeded(volume.makeDirectory(volume.control(LIFTED)), ["EEXIST"]);
+    await volume.createWith(volume.control(`${LIFTED}/${name}`), text, true);
+    await volume.syncDirectory(volume.control(LIFTED));
+  }
+
+  /** `Volume.lowerModes`. A mode may be lowered at any time: a living replica that needs it lifts it again. */
+  async restoreModes(): Promise<void> {
+    const { volume } = this;
+    const names = (await volume.list(volume.control(LIFTED))) ?? [];
+    const own = new Set([...this.notes.values()].map(({ name }) => name));
+    const nowMs = performance.now();
+    this.seenMs = new Map(names.flatMap((name) => (own.has(name) ? [] : [[name, this.seenMs.get(name) ?? nowMs]])));
+    await eachOf(this.seenMs, PARALLEL, async ([name, sinceMs]) => {
+      const note = parse(await volume.readSmall(this.nameOf(name)).catch(ignoreNotPlain));
+      // Without marks, a mode that a person sets later could pass for the lifted one.
+      const isOver = nowMs - sinceMs > ABANDONED_MS || (note && !(note.lifted & MARKS));
+      await (isOver ? this.end(name, note) : note && this.lowerAll(note, false));
+    });
+    await this.endOwn();
+  }
+
+  /** Removes the notes of this process that no call uses. */
+  async endOwn(): Promise<void> {
+    await eachOf([...this.notes], PARALLEL, async ([text, { name, uses }]) => {
+      if (uses > 0 || this.notes.get(text)?.uses !== 0) return;
+      this.notes.delete(text);
+      const note = parse(text);
+      await this.end(name, note, Boolean(note && note.lifted & MARKS));
+    });
+  }
+
+  private nameOf(note: string) {
+    return this.volume.control(`${LIFTED}/${note}`);
+  }
+
+  /** A note goes only when the lowered mode is durable. */
+  private async end(name: string, note: Note | undefined, lowers = true): Promise<void> {
+    if (note) await this.lowerAll(lowers ? note : { ...note, lifted: -1 }, true);
+    if (!(await succeeded(succeeded(this.volume.unlink(this.nameOf(name)), ["ENOENT"]), ["EISDIR"])))
+      await succeeded(this.volume.removeDirectory(this.nameOf(name)), ["ENOENT"]);
+  }
+
+  private async lowerAll(note: Note, isDurable: boolean): Promise<void> {
+    for (const directoryPath of note.places) {
+      const fd = await unless(OUT_OF_REACH, this.open(directoryPath)).catch(ignoreNotPlain);
+      if (fd === undefined) continue;
+      try {
+        if (this.users.has((await modeAndOwnerOf(fd)).inode)) continue;
+        await lower(fd, note);
+        if (isDurable) await flush(fd);
+      } catch (error) {
+        if (!OUT_OF_REACH.includes(codeOf(error) ?? "")) throw error;
+      } finally {
+        await pool.close(fd);
+      }
+    }
+  }
+}
+
+/** Any other mode was set since the lift, and stays. */
+async function lower(fd: number, { mode, lifted }: Note): Promise<void> {
+  if (((await modeAndOwnerOf(fd)).mode & BITS) === lifted) await pool.chmod(pathOf(fd), mode);
+}
+
+async function flush(held: number): Promise<void> {
+  const fd = await pool.open(pathOf(held), constants.O_RDONLY | constants.O_DIRECTORY);
+  await fsync(fd).finally(() => pool.close(fd));
+}
+
+/** Undefined for a note that is being written, or that a power cut has torn. No mode was lifted under it. */
+function parse(text: string | undefined): Note | undefined {
+  try {
+    const note = JSON.parse(text ?? "");
+    return Array.isArray(note.places) ? note : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function ignoreFull(error: unknown): void {
+  const meaning = meaningOf(codeOf(error) ?? "");
+  if (meaning !== "full" && meaning !== "quota") throw error;
+}

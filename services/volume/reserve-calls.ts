@@ -1,0 +1,132 @@
+import { dirname } from "node:path";
+import { MEDIUM_BYTES } from "./reserve-size.js";
+import { isFull, mayUseReserve } from "./reserve-use.js";
+import { isPack, type Spares } from "./spares.js";
+import type { Handle, Name, Volume } from "./volume.js";
+
+/** For one call. More would only feed a program that takes all that is freed. */
+const RELEASES_MAX = 4;
+const COPIED_BYTES = 1024 * 1024;
+/** The files that a spare may replace. That brings back a name which a rival has removed: never a staged one (I3). */
+const MOVABLE = /\/(history|journal|audit)\/|\/checkpoint\.\d+$/;
+
+/** The calls that need room, for work that may use the reserve. Each first tries the room that the volume has. */
+export class ReserveCalls {
+  constructor(
+    private readonly volume: Volume,
+    private readonly spares: Spares,
+    /** Called before the reserve is touched. */
+    private readonly onSpend: () => void,
+    /** Called right after room was freed. Never rejects. */
+    private readonly onFree: () => Promise<void>,
+  ) {}
+
+  /** Makes `call`, which needs room for `target`. While the volume is full, `instead` may do its work with a spare; otherwise spares are released. */
+  async withSpace<T>(
+    target: Name,
+    call: () => Promise<T>,
+    instead?: () => Promise<{ value: T } | false>,
+    sizeBytes = 1,
+  ): Promise<T> {
+    for (let releases = 0; ; releases++) {
+      let release: (() => Promise<unknown>) | undefined;
+      try {
+        return await call();
+      } catch (error) {
+        if (!isFull(error) || !mayUseReserve()) throw error;
+        this.onSpend();
+        const done = await instead?.();
+        if (done) return done.value;
+        const wantedBytes = Math.max(sizeBytes, releases === 0 ? 0 : MEDIUM_BYTES);
+        release = releases < RELEASES_MAX ? await this.spares.toRelease(target, wantedBytes) : undefined;
+        if (!release) throw error;
+      }
+      // The volume's thread makes both calls in one go, which leaves other programs almost no time to take the room.
+      const [released, called] = await Promise.allSettled([release(), call()]);
+      if (called.status === "fulfilled") return called.value;
+      if (!isFull(called.reason)) throw called.reason;
+      if (released.status === "rejected") throw released.reason;
+      await this.spares.commit();
+    }
+  }
+
+  makeDirectory(name: Name, mode?: number): Promise<void> {
+    const spare = async () => mode === undefined && (await this.spares.takeDirectory(name)) && { value: undefined };
+    return this.withSpace(name, () => this.volume.makeDirectory(name, mode), spare);
+  }
+
+  async create(name: Name, mode = 0o600): Promise<Handle> {
+    const spare = async () =>
+      mode === 0o600 && (await this.spares.takeFile(name, 0)) && { value: await this.volume.openWrite(name) };
+    return this.growing(name, await this.withSpace(name, () => this.volume.create(name, mode), spare));
+  }
+
+  async createWith(name: Name, content: string, sync: boolean): Promise<void> {
+    await using handle = await this.create(name);
+    await handle.write(Buffer.from(content), 0);
+    if (sync) await handle.sync();
+  }
+
+  async openWrite(name: Name): Promise<Handle> {
+    const handle = await this.volume.openWrite(name);
+    return (await handle.stat()).sizeBytes === 0 ? this.growing(name, handle) : handle;
+  }
+
+  /** A new file that moves into a larger spare when it finds no room. Once it is synced, readers may have it open. */
+  private growing(name: Name, first: Handle): Handle {
+    let handle = first;
+    let mayMove = MOVABLE.test(name.at);
+    const write = (position: number, sizeBytes: number, call: () => Promise<void>): Promise<void> => {
+      const inLarger = async () => {
+        const moved = mayMove && (await this.move(name, handle, position + sizeBytes));
+        if (!moved) return false;
+        handle = moved;
+        return { value: await write(position, sizeBytes, call) };
+      };
+      return this.withSpace(name, call, inLarger, sizeBytes);
+    };
+    const own: Partial<Handle> = {
+      write: (bytes, position) => write(position, bytes.length, () => handle.write(bytes, position)),
+      writeAll: (buffers, position) => {
+        const sizeBytes = buffers.reduce((sum, { length }) => sum + length, 0);
+        return write(position, sizeBytes, () => handle.writeAll(buffers, position));
+      },
+      sync: async () => {
+        mayMove = false;
+        await handle.sync();
+      },
+      [Symbol.asyncDispose]: async () => {
+        // A pack stays, so it gives back the room that it has not used.
+        if (isPack(name)) await trim(handle).then(this.onFree, () => undefined);
+        await handle[Symbol.asyncDispose]();
+      },
+    };
+    return new Proxy(first, {
+      get: (_, key) => {
+        const value: unknown = Reflect.get(own, key) ?? Reflect.get(handle, key);
+        return typeof value === "function" ? value.bind(handle) : value;
+      },
+    });
+  }
+
+  /** Puts a spare of `sizeBytes` in the place of a file, and copies that into it. Undefined when there is no such spare. */
+  private async move(name: Name, from: Handle, sizeBytes: number): Promise<Handle | undefined> {
+    const old = await from.stat();
+    if (old.links !== 1 || !(await this.spares.takeFile(name, sizeBytes, "replace"))) return undefined;
+    // Closed also after a failure: it has lost its name, so nothing more may be written to it.
+    await using source = from;
+    const to = await this.volume.openWrite(name);
+    try {
+      const bytes = Buffer.allocUnsafe(Math.min(COPIED_BYTES, old.sizeBytes));
+      for (let at = 0; at < old.sizeBytes; at += bytes.length)
+        await to.write(bytes.subarray(0, await source.read(bytes, at)), at);
+      await this.volume.syncDirectory({ at: dirname(name.at) });
+      return to;
+    } catch (error) {
+      await to[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+}
+
+const trim = async (handle: Handle): Promise<void> => await handle.truncate((await handle.stat()).sizeBytes);

@@ -1,0 +1,268 @@
+/**
+ * The one rule for reading an entry that another program may be writing. A read counts if inode, size and both times are
+ * the same before and after it. For a capture it also counts if the file has grown, and a second read up to the first size
+ * finds the same bytes. Otherwise it is repeated, READS_MAX times in all. Then comes the last resort:
+ *
+ *     readSteadily   for a capture: the entry is "changing". With `allowsFuzzyRead`, the last read counts as unsteady
+ *     readAnyway     for a change, which must keep what it replaces (I4): the last read counts as unsteady
+ *
+ * An unsteady content has no special bits.
+ * In each case, the digest is that of the bytes that were read. sync-scan.ts has the first one by synchronous calls.
+ */
+
+import { createHash, hash } from "node:crypto";
+import type { Content } from "../../model/content.js";
+import { type LiveAttributes, metadataOf, NO_ATTRIBUTES, withoutPrivileges } from "../../model/file-metadata.js";
+import { hardLinkOf } from "../../model/hard-link.js";
+import { linkContent } from "../../model/link.js";
+import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { PosixHandle } from "../handle.js";
+import { pool } from "../pool.js";
+import { isNearlyAllHoles, sparseReader } from "../sparse-reader.js";
+import { threadVolumes } from "../thread.js";
+import { codeOf, type Handle, type LiveName, NotPlainError, type Stat, type Volume } from "../volume.js";
+import {
+  hasGrown,
+  isUnchanged,
+  isUnchangedOrGrown,
+  type Missing,
+  type ProbeResult,
+  READS_MAX,
+  type ScannedEntry,
+  type ScanObstacle,
+  unreadable,
+} from "./scanner.js";
+import { awaitWrites, openUntouched } from "./untouched.js";
+
+const CHUNK_BYTES = 512 * 1024;
+/** After each such part of a large file, a read looks whether it can still count. */
+const PART_BYTES = 64 * CHUNK_BYTES;
+/** Errors of a name that another program has removed or replaced between two calls. */
+const REPLACED = ["ENOENT", "ESTALE", "ENOTDIR", "ELOOP"];
+
+/** Takes the bytes of a file. A read that has to be repeated begins again at position 0. */
+export type Sink = (bytes: Uint8Array, position: number) => Promise<void> | void;
+
+export interface ConsistentReadOptions {
+  /** Whether a file of that size is read. */
+  readonly reads: (sizeBytes: number) => boolean;
+  /** Its errors are thrown, also those that have an errno. */
+  readonly sink?: Sink | undefined;
+  /** As in `Scanner.probe`. */
+  readonly settledNs: bigint;
+  /** Looks behind the caches of a network volume first. */
+  readonly refreshes: boolean;
+  /** Does not read a huge file that is nearly all holes. */
+  readonly leavesSparse?: boolean | undefined;
+  /** Takes the last read of a file that has changed during each. */
+  readonly allowsFuzzyRead?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Keeps an error of the sink apart from those of the live file. */
+class SinkError extends Error {}
+
+async function statAnew(volume: Volume, live: LiveName): Promise<Stat | undefined> {
+  // A cache would hide that another host has begun to write.
+  await volume.refresh(live.path);
+  return await volume.stat(live);
+}
+
+async function attributesOf(volume: Volume, live: LiveName): Promise<LiveAttributes> {
+  return (await volume.isBare?.(live)) ? NO_ATTRIBUTES : await volume.extended(live);
+}
+
+/** A file or link that another program put at a path. */
+export interface Outside {
+  readonly content: Content;
+  readonly mtimeNs: bigint;
+}
+
+type Bytes = Pick<Content, "sha256" | "sizeBytes" | "body">;
+
+/** Where a change keeps the bytes that `readAnyway` reads. */
+export interface ReadDestination {
+  /** A content up to this size comes in its body. */
+  readonly inlineBytesMax: number;
+  /** Whether the volume has the feature for `isUnsteady` and `hardLink`. */
+  readonly isExact: boolean;
+  /** Reads a larger one. */
+  large(read: number): Promise<Bytes>;
+  /** Gets each content that does not count. */
+  discard?(content: Content): Promise<unknown> | undefined;
+}
+
+/** Reads what was found as `first`. Undefined when it is gone. Throws NotPlainError when it is neither file nor link. */
+export async function readAnyway(
+  volume: Volume,
+  live: LiveName,
+  first: Stat | undefined,
+  keeping: ReadDestination,
+): Promise<Outside | undefined> {
+  for (let read = 1, stat = first; stat; read++, stat = await volume.stat(live)) {
+    const { owner, mtimeNs } = stat;
+    const isLast = read === READS_MAX;
+    if (stat.type === "symlink") {
+      // A link never changes.
+      const target = await volume.readLink(live);
+      if (target) return { content: linkContent(target, owner, await attributesOf(volume, live)), mtimeNs };
+      if (!isLast) continue;
+    }
+    const extended = await attributesOf(volume, live);
+    const bytes = (await readSmall(volume, live, stat, keeping)) ?? (await keeping.large(read));
+    const content = { ...bytes, ...metadataOf(stat, extended), ...(keeping.isExact && hardLinkOf(stat)) };
+    const after = await statAnew(volume, live);
+    if (isUnchanged(stat, after)) return { content, mtimeNs };
+    if (isLast)
+      return {
+        content: withoutPrivileges<Content>(keeping.isExact ? { ...content, isUnsteady: true } : content),
+        mtimeNs,
+      };
+    await keeping.discard?.(content);
+  }
+  return undefined;
+}
+
+async function readSmall(volume: Volume, live: LiveName, { sizeBytes }: Stat, { inlineBytesMax }: ReadDestination) {
+  if (sizeBytes > inlineBytesMax) return undefined;
+  let bytes = await volume.readPiece(live, sizeBytes + 1, 0);
+  if (bytes.length > sizeBytes) bytes = await volume.readPiece(live, inlineBytesMax + 1, 0);
+  if (bytes.length > inlineBytesMax) return undefined;
+  return { sha256: hash("sha256", bytes, "buffer"), sizeBytes: bytes.length, body: { inline: Buffer.from(bytes) } };
+}
+
+/** The result is a state that the entry has had, unless it is marked as unsteady. */
+export async function readConsistently(
+  volume: Volume,
+  path: FilePath,
+  reading: ConsistentReadOptions,
+): Promise<ProbeResult> {
+  for (let read = 0; read < READS_MAX; read++)
+    try {
+      if (reading.refreshes || read > 0) await volume.refresh(path);
+      const found = await volume.find(path).catch((error: unknown) => inTheWay(volume, path, error));
+      if ("is" in found) return found;
+      await using live = found.live;
+      if (!found.stat) return await missing(volume, path);
+      const probed = await readFound(volume, live, found.stat, {
+        ...reading,
+        allowsFuzzyRead: reading.allowsFuzzyRead && read === READS_MAX - 1,
+      });
+      if (probed) return probed;
+    } catch (error) {
+      if (error instanceof SinkError) throw error.cause;
+      reading.signal?.throwIfAborted();
+      if (error instanceof NotPlainError || REPLACED.includes(codeOf(error) ?? "")) continue;
+      return unreadable(error);
+    }
+  return { is: "changing" };
+}
+
+/** What the failure to open a directory on the way to `path` says. Throws what proves nothing. */
+export async function inTheWay(volume: Volume, path: string, error: unknown): Promise<Missing | ScanObstacle> {
+  if (error instanceof NotPlainError) return error.what === "mount" ? { is: "mount" } : await missing(volume, path);
+  if (codeOf(error) !== "ENOENT") throw error;
+  return await missing(volume, path);
+}
+
+export async function missing(volume: Volume, path: string): Promise<Missing> {
+  for (const above of [...ancestorsOf(path), "."]) {
+    const stat = await volume.peek(above as FilePath).catch(() => undefined);
+    if (stat) return { is: "missing", sinceNs: stat.ctimeNs };
+  }
+  return { is: "missing", sinceNs: 0n };
+}
+
+/** Undefined if the entry has changed since `stat`. */
+async function readFound(
+  volume: Volume,
+  live: LiveName,
+  stat: Stat,
+  reading: ConsistentReadOptions,
+): Promise<ProbeResult | undefined> {
+  const plain: ScannedEntry = { is: "entry", stat, extended: NO_ATTRIBUTES };
+  if (stat.type === "other") return { is: "special" };
+  if (stat.type === "directory") {
+    const rights = await volume.rights(live.path).catch((error: unknown) => inTheWay(volume, live.path, error));
+    if (!rights || "is" in rights) return rights?.is === "mount" ? rights : undefined;
+    return { ...plain, rights };
+  }
+  if (stat.type === "file") return await readFile(volume, live, stat, reading);
+  const bytes = await volume.readLink(live);
+  const extended = await attributesOf(volume, live);
+  return bytes && isUnchanged(stat, await statAnew(volume, live)) ? { ...plain, extended, bytes } : undefined;
+}
+
+async function readFile(
+  volume: Volume,
+  live: LiveName,
+  stat: Stat,
+  reading: ConsistentReadOptions,
+): Promise<ProbeResult | undefined> {
+  const { sink, signal, allowsFuzzyRead } = reading;
+  const extended = await attributesOf(volume, live);
+  const entry: ScannedEntry = { is: "entry", stat, extended };
+  const isYoung = stat.ctimeNs >= reading.settledNs;
+  await using file = await openLive(volume, live, isYoung);
+  const opened = await file.stat();
+  if (opened.type !== "file" || opened.inode !== stat.inode) return undefined;
+  if (!reading.reads(stat.sizeBytes)) return entry;
+  if (reading.leavesSparse && (await isNearlyAllHoles(file, stat.sizeBytes))) return { is: "sparse" };
+  // The open file answers without a trip for each directory on the way. To rename or replace it sets its change time, too.
+  const statNow = async () => (await volume.statOpen?.(live, file)) ?? (await statAnew(volume, live));
+  const mayCount = async () => isUnchangedOrGrown(stat, await statNow());
+  // On a network volume it costs a trip, and no write of so few bytes outlasts the youth of its file.
+  const awaits = volume.kind === "local" || isYoung || stat.sizeBytes > CHUNK_BYTES;
+  const digest = async (sizeBytes: number, to: Sink | undefined, goesOn: typeof mayCount | undefined) => {
+    if (awaits && file instanceof PosixHandle) await awaitWrites(file.fd);
+    return await digestOf(sparseReader(volume, file), sizeBytes, { sink: to, signal }, goesOn);
+  };
+  const { sha256, sizeBytes } = await digest(stat.sizeBytes, sink, allowsFuzzyRead ? undefined : mayCount);
+  const after = await statNow();
+  let isConsistent = sizeBytes === stat.sizeBytes && isUnchangedOrGrown(stat, after);
+  if (isConsistent && (isYoung || hasGrown(stat, after)))
+    isConsistent = (await digest(sizeBytes, undefined, mayCount)).sha256.equals(sha256) && (await mayCount());
+  if (isConsistent) return { ...entry, sha256 };
+  return allowsFuzzyRead
+    ? {
+        ...entry,
+        stat: { ...stat, sizeBytes, specialBits: 0 },
+        extended: withoutPrivileges(extended),
+        sha256,
+        isUnsteady: true,
+      }
+    : undefined;
+}
+
+export async function openLive(volume: Volume, live: LiveName, isYoung: boolean): Promise<Handle> {
+  const local = threadVolumes.get(volume);
+  if (local) return new PosixHandle(pool, await openUntouched(live.at), local.onDurabilityError, true);
+  // The cache of a network volume may hold older pages of a file that has just changed.
+  return await (isYoung ? volume.openFollowed(live) : volume.openRead(live));
+}
+
+/** Reads up to `sizeBytes`. It reads less if the file ends early, or once `goesOn` says no. */
+async function digestOf(
+  file: Pick<Handle, "read">,
+  sizeBytes: number,
+  { sink, signal }: Pick<ConsistentReadOptions, "sink" | "signal">,
+  goesOn: (() => Promise<boolean>) | undefined,
+) {
+  const digest = createHash("sha256");
+  const buffer = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, sizeBytes));
+  for (let position = 0; ; ) {
+    signal?.throwIfAborted();
+    const wanted = buffer.subarray(0, Math.min(buffer.length, sizeBytes - position));
+    const chunk = wanted.length > 0 ? wanted.subarray(0, await file.read(wanted, position)) : wanted;
+    digest.update(chunk);
+    try {
+      await sink?.(chunk, position);
+    } catch (cause) {
+      throw new SinkError("the copy has failed", { cause });
+    }
+    position += chunk.length;
+    const isOver = position === sizeBytes || chunk.length < wanted.length;
+    if (isOver || (goesOn && position % PART_BYTES === 0 && !(await goesOn())))
+      return { sha256: digest.digest(), sizeBytes: position };
+  }
+}

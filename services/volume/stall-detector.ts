@@ -1,0 +1,63 @@
+/**
+ * Tells whether the file system still answers: how many calls are under way, and how long none has come back. A volume
+ * that hangs (its server is gone, it is frozen) occupies the threads of its calls and reports no error. This notices it
+ * without a timer for each call (I14). The process has one pulse, because all volumes share the threads.
+ */
+export class StallDetector {
+  private underWay = 0;
+  /** When a call last came back, or when the first of those under way began; by the monotonic clock. */
+  private signMs = 0;
+  private probingSinceMs: number | undefined;
+
+  /** Calls, and messages of calls, that have not come back. */
+  get pending(): number {
+    return this.underWay;
+  }
+
+  /** A call, or a message of several, is under way. */
+  begin(): void {
+    if (this.underWay === 0) this.signMs = performance.now();
+    this.underWay += 1;
+  }
+
+  /** It has come back, with a result or an error. */
+  end(): void {
+    this.underWay -= 1;
+    this.signMs = performance.now();
+  }
+
+  /** Counts a call while it is under way. */
+  watch<T>(call: Promise<T>): Promise<T> {
+    this.begin();
+    const done = (): void => this.end();
+    call.then(done, done);
+    return call;
+  }
+
+  /**
+   * Runs a cheap call that writes, and times it by itself. On a frozen file system reads come back and writes do not,
+   * and there may be no other write to show that. One at a time.
+   */
+  async probe<T>(call: () => Promise<T>): Promise<T> {
+    this.probingSinceMs ??= performance.now();
+    try {
+      return await call();
+    } finally {
+      this.probingSinceMs = undefined;
+    }
+  }
+
+  /** How long the volume has owed an answer; zero if it owes none. */
+  get silentMs(): number {
+    const nowMs = performance.now();
+    const callsMs = this.underWay === 0 ? 0 : nowMs - this.signMs;
+    const probeMs = this.probingSinceMs === undefined ? 0 : nowMs - this.probingSinceMs;
+    return Math.max(callsMs, probeMs);
+  }
+}
+
+export const stallDetector = new StallDetector();
+
+/** Wraps a function so that its calls are counted. */
+export const tracked = <F extends (...args: never[]) => Promise<unknown>>(call: F): F =>
+  ((...args: never[]) => stallDetector.watch(call(...args))) as F;

@@ -1,0 +1,101 @@
+import type { Content } from "../../model/content.js";
+import { addRun, baseRange, type Delta, type RevisionId, type Run } from "../../model/delta.js";
+import type { OperationId } from "../../model/operation.js";
+import type { Edit, Source } from "../../model/operation-request.js";
+import { ownerOf, type Store } from "../../storage/objects/store.js";
+import type { PathBase } from "./base.js";
+import type { ResolvedSource } from "./resolved-source.js";
+
+/** To follow one record of a chain costs a busy replica about as much as to read so many bytes of the file. */
+const LINK_BYTES = 1024;
+const LINKS_MIN = 64;
+const LINKS_MAX = 4096;
+/** What a loan takes in a record at most, besides the lender's path and the own bytes; and what each run adds. */
+const DELTA_BYTES = 128;
+const RUN_BYTES = 12;
+
+/** How a new content borrows. */
+export interface DeltaPlan {
+  readonly delta: Delta;
+  /** Undefined if the content needs an object until it is packed. Only the pack then borrows. */
+  readonly own: Uint8Array | undefined;
+}
+
+/**
+ * Decides what a new content borrows. A record may lean only on the revision that it replaces or moves: retention keeps
+ * that until the record is packed (H11), and it is durable, as the base of every change is (I4).
+ */
+export class DeltaPlanner {
+  constructor(
+    private readonly store: Store,
+    private readonly limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
+  ) {}
+
+  /** Call this once the lender has read back right. Undefined for a content that is stored whole. */
+  async of(
+    operation: OperationId,
+    source: Source,
+    base: PathBase,
+    bases: readonly PathBase[],
+    known: ResolvedSource["known"],
+  ): Promise<DeltaPlan | undefined> {
+    const replaced = replacedBy(source, base, bases);
+    const content = replaced ? replaced.content : known?.content;
+    const deltaBase = replaced ? idOf(replaced, operation) : known && idOfKnown(known);
+    if (!this.store.allows("loans") || !deltaBase || !content || content.sizeBytes <= this.limits.inlineBytesMax)
+      return undefined;
+    const edits = editsOf(source, content.sizeBytes);
+    const runs = runsOf(edits, content.sizeBytes);
+    const own = Buffer.concat(edits.map(({ data }) => data));
+    const space =
+      this.limits.recordBytesMax / 4 / bases.length -
+      (DELTA_BYTES + Buffer.byteLength(deltaBase.path) + RUN_BYTES * runs.length);
+    if (space < 0 || own.length === runs.reduce((sum, { length }) => sum + length, 0)) return undefined;
+    const links = await this.store.linksOf(content);
+    if (links === "scattered") return undefined;
+    const linksMax = Math.min(LINKS_MAX, Math.max(LINKS_MIN, content.sizeBytes / LINK_BYTES));
+    const isInRecord = replaced !== undefined && links < linksMax && own.length <= space;
+    return { delta: { deltaBase, baseSha256: content.sha256, runs }, own: isInRecord ? own : undefined };
+  }
+}
+
+/** The base whose live file has the bytes from which `source` makes a content; undefined for other sources. */
+export function replacedBy(source: Source, base: PathBase, bases: readonly PathBase[]): PathBase | undefined {
+  if (source.from === "path") return bases.find(({ intent }) => intent.path === source.path);
+  return source.from === "base" || source.from === "append" || source.from === "patch" ? base : undefined;
+}
+
+function idOf({ intent: { path }, head, external, revision }: PathBase, own: OperationId): RevisionId | undefined {
+  const operation = external ? own : head?.record.operation;
+  return operation && { operation, path, revision };
+}
+
+/** The source of a copy or rollback. Compaction checks that there is such a revision with these bytes. */
+function idOfKnown({
+  content: { body },
+  path,
+  revision,
+}: NonNullable<ResolvedSource["known"]>): RevisionId | undefined {
+  if ("own" in body) return body.of;
+  const operation = "object" in body ? ownerOf(body.object)?.operation : undefined;
+  return operation && revision > 0 ? { operation, path, revision } : undefined;
+}
+
+function editsOf(source: Source, sizeBytes: number): readonly Edit[] {
+  if (source.from === "append") return [{ offset: sizeBytes, lengthBytes: 0, data: source.bytes }];
+  return source.from === "patch" ? source.edits : [];
+}
+
+function runsOf(edits: readonly Edit[], sizeBytes: Content["sizeBytes"]): Run<"own">[] {
+  const runs: Run<"own">[] = [];
+  let from = 0;
+  let ownBytes = 0;
+  for (const { offset, lengthBytes, data } of edits) {
+    for (const run of baseRange(from, offset)) addRun(runs, run);
+    addRun(runs, { source: "own", offset: ownBytes, length: data.length });
+    ownBytes += data.length;
+    from = Math.max(from, offset + lengthBytes);
+  }
+  for (const run of baseRange(from, sizeBytes)) addRun(runs, run);
+  return runs;
+}
