@@ -236,8 +236,11 @@ test("I5, I16: through kills among its transactions, a job restores each file on
     for (const untilMs = performance.now() + 60_000; !isReached(); ) assert.ok(performance.now() < untilMs);
     await cluster.running[0]?.replica.kill();
     ({ client } = await cluster.add(0));
+    // A job fails when two runners in a row die without getting further.
+    await until(async () => Number((await client.getRestore(id)).progress?.filesDone) > 0);
   }
   const { state, lines } = await watch(client, id);
+  assert.ifError((await client.getRestore(id)).error);
   assert.deepEqual([state, lines], ["SUCCEEDED", names.map((name) => `RESTORED ${name}`).sort()]);
   assert.deepEqual(names.filter(isBack), names);
   await eachOf(names, 16, async (name) =>
