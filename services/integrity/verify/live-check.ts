@@ -1,10 +1,11 @@
+import { batchesOf } from "../../model/each.js";
 import { hasContent, sameTarget, typeOfContent } from "../../model/link.js";
 import { isOperationId, isRedo, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, isWaiting, shardsAmong } from "../../storage/protocol/baton.js";
 import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";
-import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
+import { type Head, isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
@@ -13,6 +14,8 @@ import { GONE_OR_STALE, isUnreadable, matches, readChunks, type VerifyScope } fr
 
 /** What a path counts against the rate besides its bytes, for the calls that it takes. */
 const PATH_BYTES = 32 * 1024;
+/** So many heads are looked up at once, and their records held. */
+const BATCH_PATHS = 64;
 
 /**
  * Checks the live files of the paths whose batons are in `shard`, except those that the head tables have. Batons also
@@ -55,11 +58,20 @@ async function pathOf({ journals }: VerifyScope, { hash, last }: Baton): Promise
   return record?.changes.find(({ path }) => pathHash(path) === hash)?.path;
 }
 
+/** Looks the heads up in batches: one alone takes several trips to the volume, and one to Redis. */
+export async function* checkLivePaths(scope: VerifyScope, paths: Iterable<FilePath>): AsyncGenerator<Finding> {
+  for await (const batch of batchesOf(paths, BATCH_PATHS)) {
+    // After a failure, the lookup of each path reports the cause.
+    const heads = await scope.revisions.headsOf(batch).catch(() => []);
+    for (const [at, path] of batch.entries()) yield* checkLive(scope, path, heads[at]);
+  }
+}
+
 /** Compares the bytes of a live file with its newest revision. It never changes the file. */
-export async function* checkLive(scope: VerifyScope, path: FilePath): AsyncGenerator<Finding> {
+async function* checkLive(scope: VerifyScope, path: FilePath, known?: Head): AsyncGenerator<Finding> {
   await scope.throttle.spend(PATH_BYTES);
   try {
-    const head = await scope.revisions.head(path);
+    const head = known ?? (await scope.revisions.head(path));
     if (!head) return;
     if (head.change.isLost) throw new MissingRecordError(head.record.operation);
     // Other programs own a captured file, and `safefile status` tells what they have changed since.

@@ -10,7 +10,7 @@ import { DeltaCheck, type VerifyContext } from "./delta-check.js";
 import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
-import { checkBatons, checkLive, checkLostBatons, checkPublished, shardsIn } from "./live-check.js";
+import { checkBatons, checkLivePaths, checkLostBatons, checkPublished, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
 import type { VerifyDependencies } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
@@ -90,8 +90,7 @@ export class Verification {
       for await (const finding of scope.deltas.deferred()) yield this.counted(finding);
       yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
-      for (const path of this.paths.values())
-        for await (const finding of checkLive(scope, path)) yield this.counted(finding);
+      for await (const finding of checkLivePaths(scope, this.paths.values())) yield this.counted(finding);
     } catch (error) {
       if (error instanceof ManifestLostError)
         return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
@@ -154,15 +153,12 @@ export class Verification {
   /** After the batons, so that a path which goes cold meanwhile is not missed. */
   private async *checkPackedLive(): AsyncGenerator<Finding> {
     const { scope } = this;
-    async function* checkAll(paths: readonly FilePath[]): AsyncGenerator<Finding> {
-      for (const path of paths) yield* checkLive(scope, path);
-    }
     for (let after = ""; ; ) {
       const paths: FilePath[] = [];
       for await (const { path } of scope.journals.packed.headsIn("", after)) if (paths.push(path) === STEP_PATHS) break;
       const last = paths.at(-1);
       if (!last) return;
-      yield* this.step(`heads ${pathHash(after as FilePath)} ${pathHash(last)}`, checkAll(paths));
+      yield* this.step(`heads ${pathHash(after as FilePath)} ${pathHash(last)}`, checkLivePaths(scope, paths));
       after = last;
     }
   }
