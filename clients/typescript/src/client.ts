@@ -33,6 +33,7 @@ import { History } from "./history.js";
 import type { Calling } from "./history-calls.js";
 import { Locks } from "./locks.js";
 import { pages } from "./pages.js";
+import { checkPointKeys } from "./point.js";
 import { RETRY_DEFAULT } from "./retry.js";
 import { type RevisionsOptions, revisionsIn } from "./revision-pages.js";
 import { Snapshots } from "./snapshots.js";
@@ -106,6 +107,7 @@ export class SafefileClient extends ChangeCalls {
 
   /** Describes the file or directory at a path; "" is the root. */
   async stat(path: string, options: StatOptions = {}): Promise<FileInfo> {
+    checkPointKeys(options, "use history.stat");
     const request = { volume: this.#volume(options), path, verify: options.verify ?? false };
     const { file } = await this.call(FileOpsService.method.statFile, request, options);
     return present(file);
@@ -113,6 +115,7 @@ export class SafefileClient extends ChangeCalls {
 
   /** The entries of a directory, sorted, over all pages. */
   async *list(path = "", options: ListOptions = {}): AsyncGenerator<FileInfo> {
+    checkPointKeys(options, "use history.list");
     const { recursive = false, pageSize = PAGE_SIZE, verify = false } = options;
     const request = { volume: this.#volume(options), path, recursive, pageSize, verify };
     const ask = (pageToken: string) => this.call(FileOpsService.method.listFiles, { ...request, pageToken }, options);
@@ -124,6 +127,7 @@ export class SafefileClient extends ChangeCalls {
 
   /** Reads a small file into memory. */
   async read(path: string, options: WholeReadOptions = {}): Promise<{ bytes: Uint8Array; file: FileInfo }> {
+    checkPointKeys(options, "use history.download");
     const request = { volume: this.#volume(options), path, ...rangeOf(options) };
     const start = () => this.#channel.serverStream(FileOpsService.method.readFile, request);
     const { bytes, header } = await this.#whole(path, options, start);
@@ -165,7 +169,8 @@ export class SafefileClient extends ChangeCalls {
   /**
    * Opens a file of any size as a stream. Its content is complete only once the iteration has ended without an error.
    */
-  download(path: string, options: ReadOptions = {}): Promise<Download> {
+  async download(path: string, options: ReadOptions = {}): Promise<Download> {
+    checkPointKeys(options, "use history.download");
     const request = { volume: this.#volume(options), path, ...rangeOf(options) };
     const start = () => this.#channel.serverStream(FileOpsService.method.readFile, request);
     return this.#open(path, options, start, this.#resumption(path, options));

@@ -25,6 +25,7 @@ import type {
 } from "./history-options.js";
 import { type ImportOptions, type ImportSettings, importTree } from "./import-tree.js";
 import { pages } from "./pages.js";
+import { checkPointKeys } from "./point.js";
 import { checkDryRun, refusal } from "./refusal.js";
 import {
   type Point,
@@ -69,6 +70,7 @@ export abstract class HistoryCalls {
 
   /** Compares two revisions, or one with the live file, as a unified diff. By default it shows the last change. */
   async diff(path: string, options: DiffOptions = {}): Promise<v1.DiffRevisionsResponse> {
+    checkPointKeys(options, "use history.diff");
     const { base = 0, basePath = "", target = 0, contextLines } = options;
     const { volume } = this.calling(options);
     const request = {
@@ -87,6 +89,7 @@ export abstract class HistoryCalls {
 
   /** Brings a deleted file back, as a new revision. Fails with ALREADY_EXISTS when something is at the path. */
   async undelete(path: string, options: UndeleteOptions = {}): Promise<MutationResult> {
+    checkPointKeys(options, "use runRestore");
     const fields = { path, revision: BigInt(options.revision ?? 0) };
     const { change } = this.calling(options);
     return present((await change(methods().undeleteFile, options, (carried) => ({ ...carried, ...fields }))).result);
@@ -306,11 +309,12 @@ export abstract class HistoryCalls {
   /** Opens a file or a tree as a tar archive. It is complete only once the iteration has ended without an error. */
   async exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
     const { asOf, include = [], exclude = [], allowIncomplete, skipDigests } = options;
+    checkPointKeys(options, "give asOf: a Date, { snapshot: NAME } or { operation: ID }", "asOf");
+    const point = asOf && pointOf(asOf);
     const { channel, volume, open } = this.calling(options);
     // A replica that knows no snapshots would export the files as they are.
     if (asOf && "snapshot" in asOf)
       await this.call(SnapshotService.method.getSnapshot, { volume, name: asOf.snapshot }, options);
-    const point = asOf && pointOf(asOf);
     const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete, skipDigests };
     return open(path || ".", () => channel.serverStream(methods().exportTree, request), skipDigests);
   }

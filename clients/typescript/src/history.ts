@@ -11,7 +11,7 @@ import { FileType } from "./gen/safefile/v1/common_pb.js";
 import * as v1 from "./gen/safefile/v1/history_service_pb.js";
 import type { Call } from "./locks.js";
 import { pages } from "./pages.js";
-import { type AsOf, pointMessage } from "./point.js";
+import { type AsOf, checkPointKeys, pointMessage } from "./point.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface StatPastOptions extends CallOptions {
@@ -147,6 +147,7 @@ export class History {
 
   /** Yields the differences of a tree between two points. After a broken connection it fails; call it again. */
   diff(path: string, options: DiffTreeOptions): AsyncGenerator<v1.DiffTreeResponse> {
+    checkPointKeys(options, "give base or target: a Date, { snapshot: NAME } or { operation: ID }");
     const { patch, contextLines, signal } = options;
     const [base, target] = [options.base, options.target].map((asOf) => asOf && pointMessage(asOf));
     const request = () => ({ volume: this.#parts.volume(options), path, base, target, patch, contextLines });
