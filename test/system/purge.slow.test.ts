@@ -36,6 +36,11 @@ test("purge needs --yes away from a terminal, fails while content remains, and i
   assert.equal((await run("verify")).code, 0);
 });
 
+test("many revisions that remain for one reason share a line", async () => {
+  for (const name of "abcd") await write(`many/${name}`, name);
+  assert.match((await run("purge", "-r", "many", "--yes")).stdout, /^4 revisions \(.*\) remain: /m);
+});
+
 const noTerminal = spawnSync("script", ["-qec", "true", "/dev/null"]).status !== 0 && "needs script of util-linux";
 
 test("at a terminal, purge lists what would go, and removes it only after a yes", { skip: noTerminal }, async () => {

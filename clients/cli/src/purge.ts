@@ -48,14 +48,16 @@ export async function purge(context: CommandContext, typed: string, flags: Purge
 
 async function show(context: CommandContext, answer: PurgeRevisionsResponse, dryRun: boolean): Promise<void> {
   const { output } = context;
-  const [done, stays] = dryRun ? ["would remove", "would remain"] : ["removed", "remains"];
+  const [done, stays, stay] = dryRun
+    ? ["would remove", "would remain", "would remain"]
+    : ["removed", "remains", "remain"];
   await showRemoved(context, done, answer.removed);
   const reasons = new Map<string, Reasons>();
   for (const { path, revision, reason, snapshots } of answer.remaining) {
     const document = { event: "remaining", path, revision: Number(revision), reason: RemainingReason[reason] };
     await output.item({ ...document, ...(snapshots[0] && { snapshots }) });
     const where = snapshots[0] ? ` (in the snapshot${snapshots[1] ? "s" : ""} ${snapshots.join(", ")})` : "";
-    const same = reasons.get(where) ?? new Reasons("", "revisions", ` ${stays}${where}`);
+    const same = reasons.get(where) ?? new Reasons("", "revisions", ` ${stays}${where}`, ` ${stay}${where}`);
     reasons.set(where, same);
     same.add(`r${revision} of ${path}`, REASONS[reason] ?? "for a reason that this version does not know");
   }

@@ -12,6 +12,7 @@ export class Reasons {
     private readonly start = "safefile: ",
     private readonly nouns = "paths",
     private readonly end = "",
+    private readonly pluralEnd = end,
   ) {}
 
   /** False once the reason has come too often for a line of each path. */
@@ -27,7 +28,7 @@ export class Reasons {
     return [...this.#found].flatMap(([reason, { count, first }]) =>
       count <= NAMED_MAX
         ? first.map((path) => `${this.start}${path}${this.end}: ${reason.split(PATH).join(path)}`)
-        : `${this.start}${count} ${this.nouns} (${first.join(", ")}, …; --json lists all)${this.end}: ${reason.replaceAll(PATH, "PATH")}`,
+        : `${this.start}${count} ${this.nouns} (${first.join(", ")}, …; --json lists all)${this.pluralEnd}: ${reason.replaceAll(PATH, "PATH")}`,
     );
   }
 }
