@@ -59,6 +59,22 @@ test("a snapshot comes in one stream, with its links, names, holes and times, an
   assert.deepEqual(await readsOf("s"), ["ExportTree"]);
 });
 
+test("read-only directories keep their modes, and are writable while a later run fills them", async (t) => {
+  t.after(() => execFileSync("chmod", ["-R", "u+rwx", `${volume}/ro`, `${dir}/ro`]));
+  plant(`${volume}/ro`, { a: "a", "sub/b": "b" });
+  fs.chmodSync(`${volume}/ro/sub`, 0o555);
+  fs.chmodSync(`${volume}/ro`, 0o500);
+  const modes = () => ["ro", "ro/sub"].map((name) => fs.statSync(`${dir}/${name}`).mode & 0o777);
+  for (const content of ["first", "second"]) {
+    fs.writeFileSync(`${volume}/ro/sub/b`, content);
+    const { code, stderr } = await get("ro", `${dir}/ro`);
+    assert.deepEqual([code, stderr, modes()], [0, "", [0o500, 0o555]]);
+    assert.equal(fs.readFileSync(`${dir}/ro/sub/b`, "utf8"), content);
+  }
+  assert.notEqual((await get("missing", `${dir}/ro`)).code, 0);
+  assert.deepEqual(modes(), [0o500, 0o555]);
+});
+
 test("on FUSE, which syncfs does not reach, each file is flushed before it gets its name", async (t) => {
   for (const name of ["a", "sub/b"]) await client.write(`fuse/${name}`, Buffer.from(name));
   const flushed: string[] = [];

@@ -41,7 +41,7 @@ export async function treeAt(top: string, ignored: readonly string[] = []): Prom
   return tree;
 }
 
-/** The tree as `put -r` and `get -r` leave it: the owner of a directory keeps all rights to it. */
+/** The tree as `put -r` leaves it: the owner of a directory keeps all rights to it. */
 export const transferred = (tree: Tree): Tree =>
   Object.fromEntries(
     Object.entries(tree).map(([name, entry]) => [name, entry.replace(/^directory \d/, "directory 7")]),

@@ -1,7 +1,7 @@
-import { randomBytes } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import path from "node:path";
 import { onDisk } from "./names.js";
+import { removeAbandoned, stagedBeside } from "./staged-names.js";
 
 export interface LocalOptions {
   readonly mode: number;
@@ -14,12 +14,6 @@ export interface LocalOptions {
 const HOLE_BYTES = 64 * 1024;
 const ZEROS = Buffer.alloc(HOLE_BYTES);
 
-const STAGED = `.safefile-${randomBytes(9).toString("hex")}`;
-let stagedCount = 0;
-
-/** A temporary name in the directory of `file`. It is not made from that name, which may already have the maximum length. */
-export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${STAGED}${++stagedCount}.part`;
-
 /**
  * Writes a local file atomically: to a temporary name in the same directory, synced, then renamed. When the source
  * fails, the old file stays and the temporary one is removed.
@@ -29,6 +23,7 @@ export async function replaceLocal(
   source: AsyncIterable<Uint8Array>,
   { mode, mtimeNs, onBytes }: LocalOptions,
 ): Promise<void> {
+  removeAbandoned(path.dirname(file));
   const staged = stagedBeside(file);
   const handle = await open(onDisk(staged), "wx", 0o600);
   try {

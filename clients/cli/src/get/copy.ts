@@ -1,12 +1,13 @@
-import { linkSync, renameSync, rmSync } from "node:fs";
+import { chmodSync, linkSync, renameSync, rmSync } from "node:fs";
 import { lutimes } from "node:fs/promises";
 import path from "node:path";
 import type { IsExcluded } from "@safefile/client/internal/sync/excluded";
 import { localReason } from "@safefile/client/internal/sync/local-reason";
 import { unspelled } from "#services/model/spelling.js";
 import { CliError } from "../failure.js";
-import { secondsOf, stagedBeside } from "../local-file.js";
+import { secondsOf } from "../local-file.js";
 import { onDisk, shownName } from "../names.js";
+import { stagedBeside } from "../staged-names.js";
 import type { Entry, Placed } from "./entry.js";
 import { makeLink } from "./links.js";
 import { type LocalNames, NameTaken } from "./local-names.js";
@@ -190,6 +191,21 @@ export class Copy {
       }
     if (this.options.hasSyncfs) this.#isFlushed = false;
     await this.#flush();
+  }
+
+  /** Also after a failure. It follows the last flush, which has to open directories. */
+  async setFinalModes(): Promise<void> {
+    const failures = new Map<string, unknown>();
+    for (const [into, mode] of [...this.names.finalModes].reverse())
+      try {
+        chmodSync(onDisk(into), mode);
+      } catch (error) {
+        failures.set(into, error);
+      }
+    for (const [into, error] of failures) {
+      const source = path.posix.join(this.options.from, path.relative(this.options.root, into));
+      await this.#leaveOut({ path: source, into, type: "directory" }, error, "it has not got its mode: ");
+    }
   }
 
   async #makeDirectory(entry: Placed): Promise<void> {

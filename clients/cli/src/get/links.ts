@@ -1,7 +1,8 @@
 import { lutimes, rename, rm, symlink } from "node:fs/promises";
 import path from "node:path";
-import { secondsOf, stagedBeside } from "../local-file.js";
+import { secondsOf } from "../local-file.js";
 import { onDisk } from "../names.js";
+import { stagedBeside } from "../staged-names.js";
 import type { Placed } from "./entry.js";
 import { foundAt, type LocalNames, NameTaken } from "./local-names.js";
 

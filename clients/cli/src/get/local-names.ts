@@ -1,8 +1,9 @@
 import { chmodSync, lstatSync, mkdirSync, statSync } from "node:fs";
 import path from "node:path";
 import { onDisk } from "../names.js";
+import { removeAbandoned } from "../staged-names.js";
 
-/** The owner keeps these rights to a directory, or the command could put nothing into it. */
+/** The owner has these rights to a directory while the command fills it. */
 export const OWNER = 0o700;
 
 /** An entry cannot get its local name: another name of the volume is the same one here, or it is no file's name. */
@@ -31,14 +32,16 @@ export class LocalNames {
   readonly #written = new Map<string, string[]>();
   /** A directory of each file system below the root, by device. */
   readonly fileSystems = new Map<number, string>();
+  /** The modes that lack a right of the owner, and so are set last. A directory comes before those below it. */
+  readonly finalModes = new Map<string, number>();
 
   /** `root` exists, and is spelled as `path.dirname` spells it. */
   constructor(
     private readonly root: string,
     isNew: boolean,
+    rootMode = OWNER,
   ) {
-    this.#directories.set(root, isNew ? "new" : "found");
-    this.fileSystems.set(statSync(onDisk(root)).dev, root);
+    this.#prepare(root, isNew, (now) => now & (rootMode | ~OWNER));
   }
 
   /** The link that `directory` is, or lies behind; undefined for none. `isAnew` trusts no earlier look. */
@@ -48,13 +51,11 @@ export class LocalNames {
     return above ?? (foundAt(directory)?.isSymbolicLink() ? directory : undefined);
   }
 
-  /** A new directory gets the mode. One that exists loses the rights to read and to pass that the mode does not give. */
+  /** A new directory gets the mode. One that exists loses the bits of 0755 that the mode lacks. */
   makeDirectory(local: string, mode: number): void {
     this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
-    const now = this.#note(local, isNew) & 0o7777;
-    const wanted = isNew ? (now & 0o7000) | mode | OWNER : now & ~(~mode & 0o055);
-    if (wanted !== now) chmodSync(onDisk(local), wanted);
+    this.#prepare(local, isNew, (now) => (isNew ? (now & 0o7000) | mode : now & ~(~mode & 0o755)));
     this.add(local);
   }
 
@@ -62,7 +63,7 @@ export class LocalNames {
   makeParent(local: string): void {
     const parent = path.dirname(local);
     if (!this.#directories.has(parent))
-      this.#note(parent, mkdirSync(onDisk(parent), { recursive: true }) !== undefined);
+      this.#prepare(parent, mkdirSync(onDisk(parent), { recursive: true }) !== undefined);
   }
 
   /** Whether something has the name of the file `local`. Throws NameTaken if no file may take its place. */
@@ -87,11 +88,17 @@ export class LocalNames {
     this.#written.set(folded, [...(this.#written.get(folded) ?? []), local]);
   }
 
-  /** Returns the mode of the directory. */
-  #note(directory: string, isNew: boolean): number {
-    const { dev, mode } = statSync(onDisk(directory));
+  /** Makes a directory ready for entries. One of another user keeps the rights of its owner. */
+  #prepare(directory: string, isNew: boolean, finalModeOf = (now: number) => now): void {
+    const { dev, mode, uid } = statSync(onDisk(directory));
     this.#directories.set(directory, isNew ? "new" : "found");
     if (!this.fileSystems.has(dev)) this.fileSystems.set(dev, directory);
-    return mode;
+    const now = mode & 0o7777;
+    const final = finalModeOf(this.finalModes.get(directory) ?? now);
+    const isOwn = isNew || uid === process.geteuid?.();
+    const meanwhile = (final & ~OWNER) | (isOwn ? OWNER : now & OWNER);
+    if (meanwhile !== now) chmodSync(onDisk(directory), meanwhile);
+    if (isOwn && final !== meanwhile) this.finalModes.set(directory, final);
+    if (!isNew) removeAbandoned(directory);
   }
 }

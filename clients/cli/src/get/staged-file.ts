@@ -1,6 +1,7 @@
 import { closeSync, fchmodSync, fsyncSync, ftruncateSync, futimesSync, openSync, rmSync, writeSync } from "node:fs";
-import { secondsOf, stagedBeside, withoutHoles } from "../local-file.js";
+import { secondsOf, withoutHoles } from "../local-file.js";
 import { onDisk } from "../names.js";
+import { stagedBeside } from "../staged-names.js";
 
 /** A local file under a temporary name. Its calls are synchronous: for a small file, a trip to a thread costs more than the call. */
 export class StagedFile {

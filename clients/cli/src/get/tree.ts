@@ -42,11 +42,12 @@ export async function getTree(
     undefined;
   // Spelled as the parents of its entries are. With ".." behind a link, that is another directory than the new one.
   const root = path.dirname(path.join(local, "entry"));
-  const names = new LocalNames(root, isNew && !local.split(path.sep).includes(".."));
   const report = new Report(context, from, links);
   if (isNew && top) report.losses.add(rightsOf(top));
   const rootMtimeNs = isNew && top ? mtimeNsOf(top) : undefined;
   const isExcluded = matcherOf(patterns);
+  const isNewRoot = isNew && !local.split(path.sep).includes("..");
+  const names = new LocalNames(root, isNewRoot, isNewRoot && isDirectory ? top.mode : OWNER);
   const copy = new Copy(names, report, {
     from,
     root,
@@ -57,17 +58,22 @@ export async function getTree(
     hasSyncfs: await canSyncfs(root),
     signal,
   });
-  try {
+  const transfer = async (): Promise<void> => {
     const wanted = { asOf: asOfFrom(options), exclude: gitignoreOf(patterns) };
     const isWhole = (isDirectory || from === "") && (await fromExport(context, copy, wanted));
     // A replica does not know which paths are directories when it applies patterns, and may leave out an empty one too many.
     if (!(isWhole && isPlain && patterns.length === 0) && !signal.aborted)
       await fromListing(view, copy, options.parallel);
+  };
+  try {
+    await transfer().finally(() => {
+      report.progress.stop();
+      return copy.settle();
+    });
+    await copy.finish();
   } finally {
-    report.progress.stop();
-    await copy.settle();
+    await copy.setFinalModes();
   }
-  await copy.finish();
   await report.end();
 }
 

@@ -1,0 +1,57 @@
+import { createHash, randomBytes } from "node:crypto";
+import { lstatSync, readdirSync, readlinkSync, unlinkSync } from "node:fs";
+import { hostname } from "node:os";
+import path from "node:path";
+import { onDisk } from "./names.js";
+
+/** A temporary name has the host and the process id of its writer, so that a later command can tell if that has died. */
+const STAGED = /^\.safefile-([0-9a-f]{12})-(\d+)-[0-9a-f]{13,}\.part$/;
+/** A process of another host or container cannot be probed. Its file is abandoned once it is unchanged for so long. */
+const UNCHANGED_MS_MAX = 24 * 3_600_000;
+
+const HOST = createHash("sha256").update(`${hostname()} ${pidNamespace()}`).digest("hex").slice(0, 12);
+const PREFIX = `.safefile-${HOST}-${process.pid}-${randomBytes(6).toString("hex")}`;
+let stagedCount = 0;
+
+/** A temporary name in the directory of `file`. It is not made from that name, which may have the maximum length. */
+export const stagedBeside = (file: string): string => `${path.dirname(file)}${path.sep}${PREFIX}${++stagedCount}.part`;
+
+/** Removes the temporary files that killed commands have left in a directory, as far as the caller may. */
+export function removeAbandoned(directory: string): void {
+  for (const name of namesIn(directory)) {
+    const [, host, pid] = STAGED.exec(name) ?? [];
+    if (!host) continue;
+    const file = onDisk(`${directory}${path.sep}${name}`);
+    try {
+      if ((host === HOST && hasEnded(Number(pid))) || Date.now() - lstatSync(file).ctimeMs > UNCHANGED_MS_MAX)
+        unlinkSync(file);
+    } catch {
+      // It is gone, or belongs to another user.
+    }
+  }
+}
+
+function namesIn(directory: string): string[] {
+  try {
+    return readdirSync(onDisk(directory));
+  } catch {
+    return []; // A directory may be writable without being readable.
+  }
+}
+
+function hasEnded(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ESRCH";
+  }
+}
+
+function pidNamespace(): string {
+  try {
+    return readlinkSync("/proc/self/ns/pid");
+  } catch {
+    return ""; // Only Linux has one.
+  }
+}
