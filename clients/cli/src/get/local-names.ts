@@ -6,6 +6,9 @@ import { removeAbandoned } from "../staged-names.js";
 /** The owner has these rights to a directory while the command fills it. */
 export const OWNER = 0o700;
 
+/** An answer without a mode has 0, which must not lock the owner out of the copy. */
+const knownMode = (mode: number): number => mode || OWNER;
+
 /** An entry cannot get its local name: another name of the volume is the same one here, or it is no file's name. */
 export class NameTaken extends Error {}
 
@@ -41,7 +44,7 @@ export class LocalNames {
     isNew: boolean,
     rootMode = OWNER,
   ) {
-    this.#prepare(root, isNew, (now) => now & (rootMode | ~OWNER));
+    this.#prepare(root, isNew, (now) => now & (knownMode(rootMode) | ~OWNER));
   }
 
   /** The link that `directory` is, or lies behind; undefined for none. `isAnew` trusts no earlier look. */
@@ -52,7 +55,8 @@ export class LocalNames {
   }
 
   /** A new directory gets the mode. One that exists loses the bits of 0755 that the mode lacks. */
-  makeDirectory(local: string, mode: number): void {
+  makeDirectory(local: string, reportedMode: number): void {
+    const mode = knownMode(reportedMode);
     this.checkCollisions(local);
     const isNew = mkdirSync(onDisk(local), { recursive: true, mode: mode | OWNER }) !== undefined;
     this.#prepare(local, isNew, (now) => (isNew ? (now & 0o7000) | mode : now & ~(~mode & 0o755)));
