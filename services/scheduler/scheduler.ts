@@ -48,6 +48,10 @@ export class Scheduler {
     return name ? this.start(name, work) : work();
   }
 
+  isRunning(name: TaskName): boolean {
+    return [...this.tasks].some((task) => task.name === name);
+  }
+
   /** What runs and what waits, the oldest first. Periodic work is left out in its first second. */
   list(): TaskStatus[] {
     const nowMs = performance.now();

@@ -50,6 +50,15 @@ export class DueRewrites {
     return sets;
   }
 
+  /**
+   * Whether a background merge is left to a later run. A merge of bulk packs that removes nothing costs as much as
+   * their capture, on the event loop that a running restore needs.
+   */
+  isDeferred(set: readonly ListedPack[], plan: RetentionPlan | undefined): boolean {
+    const onlyMerges = set.length > 1 && set.some(isBulk) && !set.some((pack) => plan?.tallyOf(pack));
+    return onlyMerges && this.dependencies.scheduler.isRunning("restore");
+  }
+
   /** Whether a pack alone is worth the copying. Beside a mirror, path order is a reason only if `isEager`. */
   async isDue(pack: ListedPack, expired: PackTally | undefined, isEager = false): Promise<boolean> {
     const { steps, nowMs } = this.run;

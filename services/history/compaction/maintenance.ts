@@ -219,6 +219,7 @@ export class Maintenance {
     const sets = await this.due.of({ ...first, packs: first.packs.filter(takes) }, plan, isEager);
     const failures: unknown[] = [];
     for (const set of sets) {
+      if (!isEager && this.due.isDeferred(set, plan)) continue;
       const sources = this.successors.latest(set);
       const manifest = await this.manifest();
       await this.steps.run(async () => {
